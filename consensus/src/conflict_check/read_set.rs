@@ -30,7 +30,7 @@ const WATCHED_RANGE_BYTES: usize = 400;
 pub(crate) const SPACES: usize = 4;
 
 /// All spaces, in the order of [`space_index`].
-pub(super) const SPACES_IN_ORDER: [Space; SPACES] = [Space::Meta, Space::Document, Space::Index, Space::KeyValue];
+const SPACES_IN_ORDER: [Space; SPACES] = [Space::Meta, Space::Document, Space::Index, Space::KeyValue];
 
 /// The index of a space in a per-space array.
 pub(crate) fn space_index(space: Space) -> usize {

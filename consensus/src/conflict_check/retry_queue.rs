@@ -249,12 +249,12 @@ mod tests {
     use vivarium_storage::key::successor;
 
     fn contended(key: u8) -> ContendedRange {
-        let key: Key = Box::new([key]);
+        let key: Key = [key].into();
         ContendedRange { space: Space::Document, range: KeyRange { end: successor(&key), start: key } }
     }
 
     fn keys(key: u8) -> Vec<(Space, Key)> {
-        vec![(Space::Document, Box::new([key]))]
+        vec![(Space::Document, [key].into())]
     }
 
     fn soon() -> Instant {

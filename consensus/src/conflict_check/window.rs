@@ -6,7 +6,7 @@
 use super::evicted::EvictedWrites;
 use super::read_set::ReadSet;
 use super::retry_queue::ContendedRange;
-use super::write_log::{Geometry, WriteLog};
+use super::write_log::{Geometry, WRITE_BYTES, WriteLog};
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,9 +19,7 @@ const WINDOW_MICROS: u64 = 5 * 60 * 1_000_000;
 /// The default memory for remembered writes: about six seconds of an import of 10,000 documents per second with five
 /// keys each.
 pub const CONFLICT_WINDOW_BYTES_MAX: usize = 32 << 20;
-/// Memory per key beyond its bytes: its entry in the write log, whose capacity may be twice its length, and padding.
-const KEY_OVERHEAD_BYTES: usize = 96;
-/// Memory per commit, likewise.
+/// Memory per commit. The capacity of their list may be twice its length.
 const COMMIT_BYTES: usize = 2 * size_of::<Commit>();
 
 /// The update of a document, with the fields that it changes.
@@ -165,7 +163,7 @@ impl ConflictWindow {
         assert!(version > newest, "commit {version} follows {newest}");
         let bytes = COMMIT_BYTES
             + size_of_val(&*updates)
-            + keys.iter().map(|(_, key)| key.len() + KEY_OVERHEAD_BYTES).sum::<usize>();
+            + keys.iter().map(|(_, key)| key.heap_bytes() + WRITE_BYTES).sum::<usize>();
         self.commits.push_back(Commit { version, first_write: self.writes.end(), updates, bytes });
         self.bytes += bytes;
         for (space, key) in keys {
@@ -239,7 +237,7 @@ mod tests {
     }
 
     fn key(number: u8) -> Key {
-        Box::new([number])
+        [number].into()
     }
 
     #[derive(Clone, Debug)]
@@ -307,7 +305,7 @@ mod tests {
         fn a_small_window_never_admits_a_conflict(case in case(), bytes_max in 0usize..3000) {
             let window = filled(&case, ConflictWindow { bytes_max, ..ConflictWindow::new(Version(0)) });
             prop_assert!(window.bytes <= bytes_max);
-            prop_assert!(window.writes.len() * KEY_OVERHEAD_BYTES <= window.bytes);
+            prop_assert!(window.writes.len() * WRITE_BYTES <= window.bytes);
             let admits = window.admits(Version(case.snapshot), &read_set(&case));
             prop_assert!(!(admits && conflicts(&case)));
             // Each of these short keys is a prefix of its own, so the summary is exact.

@@ -3,8 +3,9 @@
 //! A search goes from the newest write back to its snapshot, so its cost depends on the writes since then and not on the
 //! size of the log. Dropping the oldest writes touches no chain. Hashes only select candidates: every result is exact.
 
-use super::read_set::{SPACES_IN_ORDER, SpaceReads, space_index};
+use super::read_set::{SpaceReads, space_index};
 use std::collections::VecDeque;
+use std::num::NonZeroU32;
 use std::ops::Range;
 use std::sync::OnceLock;
 use vivarium_storage::key::successor;
@@ -41,18 +42,22 @@ pub(super) struct WriteLog {
 struct Write {
     key: Key,
     version: Version,
-    /// The previous head of its hash chain.
-    previous: Sequence,
-    prefix: Prefix,
+    /// How many writes earlier the previous one of its hash chain was, if the log may still have it.
+    previous: Option<NonZeroU32>,
+    space: Space,
 }
 
+/// The memory of a write without the heap of its key. The capacity of the log may be twice its length.
+pub(super) const WRITE_BYTES: usize = 2 * size_of::<Write>();
+
 /// A space and the first 15 bytes of a key, padded with zeros. Prefixes sort like their keys, and decide most
-/// comparisons without dereferencing the key.
+/// comparisons with the bounds of a range.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Prefix(u128);
 
 /// The ranges of a read set in one space.
 struct Ranges<'a> {
+    space: Space,
     reads: &'a SpaceReads,
     /// The prefixes of the start and the end of each.
     bounds: Vec<(Prefix, Prefix)>,
@@ -92,12 +97,14 @@ impl WriteLog {
         let previous = std::mem::replace(&mut self.heads[bucket], sequence + 1);
         // A planted bug: a write hides the earlier ones of its chain.
         let previous = if mutant("window-write-hides-earlier-ones") { 0 } else { previous };
-        self.writes.push_back(Write { prefix: Prefix::of(space, &key), key, version, previous });
+        let distance = (previous > self.first).then(|| sequence + 1 - previous);
+        let previous = distance.and_then(|it| NonZeroU32::new(it.try_into().expect("the window bounds the log")));
+        self.writes.push_back(Write { key, version, previous, space });
     }
 
     /// The writes before `sequence`, oldest first.
     pub fn before(&self, sequence: Sequence) -> impl Iterator<Item = (Version, Space, &Key)> {
-        self.writes.range(..self.offset(sequence)).map(|write| (write.version, write.prefix.space(), &write.key))
+        self.writes.range(..self.offset(sequence)).map(|write| (write.version, write.space, &write.key))
     }
 
     /// Discards the writes before `sequence`.
@@ -123,7 +130,7 @@ impl WriteLog {
             return None;
         }
         let bounds = |range: &KeyRange| (Prefix::of(space, &range.start), Prefix::of(space, &range.end));
-        let ranges = Ranges { reads, bounds: reads.ranges().iter().map(bounds).collect() };
+        let ranges = Ranges { space, reads, bounds: reads.ranges().iter().map(bounds).collect() };
         let mut blocks = (since / self.block..self.end().div_ceil(self.block)).rev();
         let (write, range) = blocks.find_map(|number| {
             let block = number * self.block..(number + 1) * self.block;
@@ -145,17 +152,22 @@ impl WriteLog {
     }
 
     fn writes_of(&self, space: Space, key: &Key, since: Sequence) -> impl Iterator<Item = &Write> {
-        let at = move |head: Sequence| (head > since).then(|| self.get(head - 1));
-        let chain = std::iter::successors(at(self.heads[self.bucket(space, key)]), move |write| at(write.previous));
-        chain.filter(move |write| write.key == *key && write.prefix == Prefix::of(space, key))
+        let is_wanted = move |sequence: &Sequence| *sequence >= since;
+        let newest = self.heads[self.bucket(space, key)].checked_sub(1).filter(is_wanted);
+        let previous = move |sequence: &Sequence| {
+            Some(sequence - Sequence::from(self.get(*sequence).previous?.get())).filter(is_wanted)
+        };
+        let chain = std::iter::successors(newest, previous).map(move |sequence| self.get(sequence));
+        chain.filter(move |write| write.key == *key && write.space == space)
     }
 
     /// Looks each write up in the ranges.
     fn scan<'a>(&self, ranges: &Ranges<'a>, writes: Range<Sequence>) -> Option<(&Write, &'a KeyRange)> {
         let mut newest_first = self.writes.range(self.offset(writes.start)..self.offset(writes.end)).rev();
         newest_first.find_map(|write| {
-            let (start, _) = ranges.bounds.get(ranges.bounds.partition_point(|(_, end)| *end < write.prefix))?;
-            if *start <= write.prefix { Some((write, ranges.reads.range_over(&write.key)?)) } else { None }
+            let prefix = Prefix::of(write.space, &write.key);
+            let (start, _) = ranges.bounds.get(ranges.bounds.partition_point(|(_, end)| *end < prefix))?;
+            if *start <= prefix { Some((write, ranges.reads.range_over(&write.key)?)) } else { None }
         })
     }
 
@@ -169,7 +181,7 @@ impl WriteLog {
         let sequence = |offset: &u16| start + u64::from(*offset);
         let sort_key = |offset: &u16| {
             let write = self.get(sequence(offset));
-            (write.prefix, &*write.key)
+            (write.space, &write.key)
         };
         let order = self.orders[self.blocks_before(start)].get_or_init(|| {
             let mut offsets: Box<[u16]> = (0..self.block as u16).collect();
@@ -179,9 +191,9 @@ impl WriteLog {
             }
             offsets
         });
-        ranges.reads.ranges().iter().zip(&ranges.bounds).find_map(|(range, (low, high))| {
-            let from = order.partition_point(|offset| sort_key(offset) < (*low, &*range.start));
-            let within = order[from..].iter().take_while(|offset| sort_key(offset) < (*high, &*range.end));
+        ranges.reads.ranges().iter().find_map(|range| {
+            let from = order.partition_point(|offset| sort_key(offset) < (ranges.space, &range.start));
+            let within = order[from..].iter().take_while(|offset| sort_key(offset) < (ranges.space, &range.end));
             within.map(sequence).find(|sequence| *sequence >= since).map(|sequence| (self.get(sequence), range))
         })
     }
@@ -206,13 +218,12 @@ impl WriteLog {
 
 impl Prefix {
     fn of(space: Space, key: &[u8]) -> Prefix {
-        let (mut bytes, length) = ([0; 16], key.len().min(15));
+        let mut bytes = [0; 16];
         bytes[0] = space_index(space) as u8;
-        bytes[1..=length].copy_from_slice(&key[..length]);
+        match key.first_chunk::<15>() {
+            Some(start) => bytes[1..].copy_from_slice(start),
+            None => bytes[1..=key.len()].copy_from_slice(key),
+        }
         Prefix(u128::from_be_bytes(bytes))
-    }
-
-    fn space(self) -> Space {
-        SPACES_IN_ORDER[usize::from(self.0.to_be_bytes()[0])]
     }
 }

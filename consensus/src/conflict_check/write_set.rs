@@ -95,7 +95,7 @@ impl WriteSet {
     }
 
     /// The buffered write of a key; `Some(None)` for a deletion.
-    pub fn get(&self, space: Space, key: &[u8]) -> Option<Option<&[u8]>> {
+    pub fn get(&self, space: Space, key: &Key) -> Option<Option<&[u8]>> {
         let written = self.spaces[space_index(space)].get(key).map(Option::as_deref);
         written.or_else(|| self.is_retired(space, key).then_some(None))
     }
@@ -148,8 +148,8 @@ impl WriteSet {
     pub fn within(&self, space: Space, range: &KeyRange) -> Rows<'_> {
         let writes = &self.spaces[space_index(space)];
         // An inverted range counts as empty, but `BTreeMap::range` would panic on it.
-        let end = range.end.as_ref().max(&*range.start);
-        writes.range::<[u8], _>((Bound::Included(&*range.start), Bound::Excluded(end)))
+        let end = std::cmp::max(&range.end, &range.start);
+        writes.range::<Key, _>((Bound::Included(&range.start), Bound::Excluded(end)))
     }
 }
 

@@ -209,10 +209,10 @@ mod tests {
     #[test]
     fn a_commit_moves_the_newest_version_and_fills_the_window() {
         let mut leader_state = LeaderState::new(1, Version(5), now());
-        leader_state.record_commit(Version(9), vec![(Space::Index, Box::new([1]))], Box::default());
+        leader_state.record_commit(Version(9), vec![(Space::Index, [1].into())], Box::default());
         assert_eq!(leader_state.last(), Version(9));
         let mut read_set = crate::conflict_check::ReadSet::default();
-        let key: vivarium_storage::Key = Box::new([1]);
+        let key: vivarium_storage::Key = [1].into();
         read_set.key(Space::Index, &key);
         read_set.normalize();
         assert!(leader_state.window().find_conflict(Version(8), &read_set).is_some());
@@ -223,7 +223,7 @@ mod tests {
     fn the_window_of_an_idle_leader_empties_and_still_refuses_older_snapshots() {
         let began = now();
         let mut leader_state = LeaderState::new(1, Version(5), began);
-        leader_state.record_commit(Version(9), vec![(Space::Index, Box::new([1]))], Box::default());
+        leader_state.record_commit(Version(9), vec![(Space::Index, [1].into())], Box::default());
         let has_writes = [1, 15, 16].map(|minutes| {
             leader_state.next_watermark(began + Duration::from_secs(60 * minutes), 9, Version(9));
             leader_state.window().bytes() > 0

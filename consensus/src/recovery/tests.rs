@@ -24,7 +24,7 @@ fn options(dir: &TempDir) -> NodeOptions {
 fn store_at(dir: &Path, position: Position) {
     let store = Store::open(dir, StoreOptions { workers: 0, ..StoreOptions::default() }).unwrap();
     let value = Some(position.index.to_le_bytes()[..].into());
-    let mutations = [Mutation { space: Space::KeyValue, key: Box::new([100]), value }];
+    let mutations = [Mutation { space: Space::KeyValue, key: [100].into(), value }];
     store.apply(&[Apply { position, mutations: &mutations }]).unwrap();
     store.persist().unwrap();
 }

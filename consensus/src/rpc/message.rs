@@ -398,7 +398,7 @@ mod tests {
     #[test]
     fn a_commit_request_round_trips() {
         let mut read_set = ReadSet::default();
-        let key: Key = Box::new([1, 2]);
+        let key: Key = [1, 2].into();
         read_set.key(Space::Document, &key);
         read_set.range(Space::Index, KeyRange { start: [3].into(), end: [4].into() });
         let claim = LockClaim { holder: crate::conflict_check::HolderId { node: 2, number: 3 }, tenure: None };

@@ -14,7 +14,7 @@ pub(crate) fn configuration_mutation(voters: &[u8]) -> Mutation {
 }
 
 fn configuration_key() -> Key {
-    Box::new([CONFIGURATION_KEY])
+    [CONFIGURATION_KEY].into()
 }
 
 /// The voters as of the store's position; `None` when they never changed.

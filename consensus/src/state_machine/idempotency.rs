@@ -144,11 +144,11 @@ pub(crate) fn note_required_level(pending: &mut WriteSet, writes: &[Mutation]) {
 /// The periodic sweep suffices. But earlier releases swept at each insert too, and all replicas must apply their
 /// log entries alike.
 fn inserts_sweep(snapshot: &Snapshot, pending: &mut WriteSet) -> Result<bool> {
-    if pending.get(Space::Meta, REQUIRED_LEVEL_KEY).is_none() {
+    if pending.get(Space::Meta, &REQUIRED_LEVEL_KEY.into()).is_none() {
         let stored = snapshot.get_many(Space::Meta, &[FeatureLevel::required_key()], snapshot.version())?.pop();
         pending.write(Space::Meta, FeatureLevel::required_key(), stored.flatten().map(|cell| cell.value.to_vec()));
     }
-    let row = pending.get(Space::Meta, REQUIRED_LEVEL_KEY).flatten().map(uncommitted_cell);
+    let row = pending.get(Space::Meta, &REQUIRED_LEVEL_KEY.into()).flatten().map(uncommitted_cell);
     Ok(FeatureLevel::decode(row.as_ref())? < FeatureLevel::PERIODIC_SWEEP)
 }
 
@@ -251,7 +251,7 @@ pub(crate) fn key_of(key: &IdempotencyKey) -> Key {
     let mut bytes = Vec::with_capacity(1 + key.0.len());
     bytes.push(PREFIX);
     bytes.extend_from_slice(&key.0);
-    bytes.into_boxed_slice()
+    bytes.into()
 }
 
 #[cfg(test)]

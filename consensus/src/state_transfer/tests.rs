@@ -31,7 +31,7 @@ fn filled(dir: &Path) -> Store {
         let version = Version(index * 10);
         let mutation = |nth: u8| Mutation {
             space: Space::KeyValue,
-            key: Box::new([100, index as u8, nth]),
+            key: [100, index as u8, nth].into(),
             value: Some(vec![nth; 300_000].into()),
         };
         let mutations = [mutation(0), mutation(1)];
@@ -129,7 +129,7 @@ async fn a_snapshot_is_isolated_from_later_writes() {
     let way = Way::with_fates(serving.clone(), move |nth| {
         if nth == 5 {
             let position = Position { index: 21, term: 3, version: Version(900) };
-            let mutations = [Mutation { space: Space::KeyValue, key: Box::new([100, 9, 0]), value: None }];
+            let mutations = [Mutation { space: Space::KeyValue, key: [100, 9, 0].into(), value: None }];
             writing.apply(&[Apply { position, mutations: &mutations }]).unwrap();
         }
         MessageFault::Delivered

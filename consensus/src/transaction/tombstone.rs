@@ -40,7 +40,7 @@ impl TombstoneId {
         let mut bytes = key::index(NO_DATABASE, IndexId(self.database.0));
         bytes.extend_from_slice(&self.links.0.to_be_bytes());
         bytes.extend_from_slice(&self.record.0);
-        bytes.into_boxed_slice()
+        bytes.into()
     }
 
     /// `[inverse links u32][read version u64]`. The version makes each value distinct, since the store skips an index

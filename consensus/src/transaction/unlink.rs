@@ -21,7 +21,7 @@ impl Transaction {
             let inverse = TombstoneId { links: unlinked.inverse_links, record: other, ..*unlinked };
             let mut back = inverse.near();
             key::push_id(&mut back, unlinked.record);
-            self.delete(Space::Index, back.into_boxed_slice());
+            self.delete(Space::Index, back.into());
             self.delete(Space::Index, key);
         }
         self.put(Space::Index, unlinked.key(), unlinked.value(self.version));

@@ -236,7 +236,7 @@ impl WrittenKey {
     }
 
     fn bytes(&self) -> usize {
-        size_of::<WrittenKey>() + self.key.len()
+        size_of::<WrittenKey>() + self.key.heap_bytes()
     }
 }
 

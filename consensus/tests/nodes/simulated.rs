@@ -20,7 +20,7 @@ fn options(dir: &TempDir, seed: u64) -> NodeOptions {
 async fn write(node: &Node, value: u64) -> Version {
     let deadline = now() + Duration::from_secs(10);
     let mut transaction = node.begin(Consistency::Strong, deadline).await.unwrap();
-    transaction.put(Space::Index, Box::new([1]), value.to_le_bytes().to_vec());
+    transaction.put(Space::Index, [1].into(), value.to_le_bytes().to_vec());
     transaction.commit(CommitOptions::default(), deadline).await.unwrap().version
 }
 
@@ -37,7 +37,7 @@ async fn a_quarter_of_an_hour_of_history_stays_readable_and_no_more_than_a_minut
     let at = |version| node.begin(Consistency::At(version), deadline);
     assert!(matches!(at(versions[12]).await, Err(Error::VersionGone { .. })));
     let mut kept = at(versions[16]).await.unwrap();
-    let cells = kept.get_many(Space::Index, &[Box::new([1])]).await.unwrap();
+    let cells = kept.get_many(Space::Index, &[[1].into()]).await.unwrap();
     assert_eq!(&*cells[0].as_ref().unwrap().value, &16u64.to_le_bytes());
     node.close().await.unwrap();
 }

@@ -93,7 +93,7 @@ impl SequenceAt {
     }
 
     fn reset_key(self, database: DatabaseId) -> Key {
-        [&*self.key(database), &[RESET]].concat().into_boxed_slice()
+        [&*self.key(database), &[RESET]].concat().into()
     }
 
     fn peek_next(self, database: DatabaseId, transaction: &Transaction) -> Result<i64, Error> {

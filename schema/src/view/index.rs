@@ -93,7 +93,7 @@ impl View<'_> {
         index: IndexRef,
         parents: &[DocumentId],
     ) -> Result<Vec<Option<DocumentId>>, TransactionError> {
-        let key = |parent: &DocumentId| relation_prefix(self.database, index.id, *parent).into_boxed_slice();
+        let key = |parent: &DocumentId| Key::from(relation_prefix(self.database, index.id, *parent));
         let keys: Vec<Key> = parents.iter().map(key).collect();
         let mut found = self.unique(index, &keys).await?;
         if self.rules_hide(index.target) {

@@ -43,7 +43,7 @@ impl LinkIndexes {
 pub(crate) fn link_key(database: DatabaseId, links: IndexId, from: DocumentId, to: DocumentId) -> Key {
     let mut bytes = relation_prefix(database, links, from);
     key::push_id(&mut bytes, to);
-    bytes.into_boxed_slice()
+    bytes.into()
 }
 
 impl View<'_> {

@@ -17,7 +17,7 @@ use crate::view::{IndexRef, LinkIndexes};
 use crate::{ApiError, Code, TransactionError};
 use std::collections::BTreeSet;
 use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
-use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef};
+use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, Key, ValueRef};
 
 /// Maximum related records that `set` and `deleteMany` read.
 pub const SET_MAX: usize = 10_000;
@@ -281,7 +281,7 @@ async fn change_one(
     if let Some(left) = left {
         let failure =
             violation::orphaned(working_set.collection(inverse_side.collection), inverse_side.reference, left);
-        let shared = relation_prefix(working_set.database, inverse_side.index.id, id).into_boxed_slice();
+        let shared = Key::from(relation_prefix(working_set.database, inverse_side.index.id, id));
         working_set.deferred.blame(&shared, place.blame(failure));
     }
     Ok(())

@@ -193,5 +193,5 @@ impl Deferred {
 pub(super) fn suffixed_key(key: &Key, id: DocumentId) -> Key {
     let mut bytes = key.to_vec();
     key::push_id(&mut bytes, id);
-    bytes.into_boxed_slice()
+    bytes.into()
 }

@@ -160,7 +160,7 @@ mod tests {
         for _ in 0..100 {
             let deadline = runtime::now() + Duration::from_secs(20);
             let mut transaction = node.begin(Consistency::Strong, deadline).await.unwrap();
-            transaction.put(Space::Index, Box::new([1; 9]), vec![1]);
+            transaction.put(Space::Index, [1; 9].into(), vec![1]);
             let commit = tokio::task::JoinSet::from_iter([transaction.commit(CommitOptions::default(), deadline)]);
             let (before, mut claimed) = (last.end.version, last.through);
             while last.end.version == before && runtime::now() < deadline {
@@ -195,7 +195,7 @@ mod tests {
             node.runtime().skew(hours * 3_600_000_000);
             let deadline = runtime::now() + Duration::from_secs(20);
             let mut transaction = node.begin(Consistency::Strong, deadline).await.unwrap();
-            transaction.put(Space::Index, Box::new([1; 9]), vec![1]);
+            transaction.put(Space::Index, [1; 9].into(), vec![1]);
             let version = transaction.commit(CommitOptions::default(), deadline).await.unwrap().version;
             let mut is_due = is_fetched(*hours);
             while is_due {

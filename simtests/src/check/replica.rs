@@ -54,7 +54,7 @@ impl Dump {
 /// If a read fails.
 pub async fn read_cells(transaction: &mut Transaction, space: Space) -> Result<Cells> {
     transaction.leave_sealed();
-    let range = KeyRange { start: Box::from(&b""[..]), end: Box::from(GREATEST_KEY) };
+    let range = KeyRange { start: [].into(), end: GREATEST_KEY.into() };
     let rows = transaction.scan_many(space, &[Scan { range, reverse: false, limit: usize::MAX }]).await?;
     let rows = rows.into_iter().flatten();
     Ok(rows.map(|(key, cell)| ((space, key.to_vec()), (cell.version.0, xxh3_64(&cell.value)))).collect())

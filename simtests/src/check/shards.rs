@@ -86,5 +86,5 @@ pub fn check_placement(status: &ShardStatus) -> std::result::Result<(), Violatio
 }
 
 fn everything() -> Scan {
-    Scan { range: KeyRange { start: Box::default(), end: [0xFF; 64].into() }, reverse: false, limit: usize::MAX }
+    Scan { range: KeyRange { start: [].into(), end: [0xFF; 64].into() }, reverse: false, limit: usize::MAX }
 }

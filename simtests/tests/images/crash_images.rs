@@ -116,7 +116,7 @@ fn audit(dir: &Path, memtable_bytes: u64, acknowledged: &Acknowledged, moment: u
     let (version, found) = tokio().block_on(async {
         let node = Node::open(options(dir, memtable_bytes)).await.map_err(|error| format!("does not open: {error}"))?;
         let mut transaction = begin(&node).await;
-        let range = KeyRange { start: Box::from(&b""[..]), end: Box::from(&b"\xff"[..]) };
+        let range = KeyRange { start: [].into(), end: [0xff].into() };
         let scan = Scan { range, reverse: false, limit: usize::MAX };
         let rows = transaction.scan_many(Space::KeyValue, &[scan]).await.map_err(|error| error.to_string())?;
         let found: Model = rows[0].iter().map(|(key, cell)| (key.to_vec(), cell.value.to_vec())).collect();

@@ -44,7 +44,7 @@ fn fill(dir: &Path, position: Position, seed: u64) -> Store {
     let mutations: Vec<Mutation> = (0..60u8)
         .map(|nth| {
             let value: Vec<u8> = (0..rng.between(1, 2000)).flat_map(|_| rng.next().to_le_bytes()).collect();
-            Mutation { space: Space::KeyValue, key: Box::new([100, nth]), value: Some(value.into()) }
+            Mutation { space: Space::KeyValue, key: [100, nth].into(), value: Some(value.into()) }
         })
         .collect();
     store.apply(&[Apply { position, mutations: &mutations }]).unwrap();

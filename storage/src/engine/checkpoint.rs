@@ -530,7 +530,7 @@ mod tests {
             let value = vec![index as u8; WRITE_BYTES / 16];
             let mutations = [super::super::Mutation {
                 space: Space::KeyValue,
-                key: Box::new([100, index as u8]),
+                key: [100, index as u8].into(),
                 value: Some(value.into()),
             }];
             let position = Position { index, term: 1, version: Version(index) };

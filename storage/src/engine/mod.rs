@@ -228,7 +228,7 @@ impl Scan {
 /// The key of a database's catalog in [`Space::Meta`]: `[1][database]`.
 pub fn catalog_key(database: DatabaseId) -> Key {
     let [a, b, c, d] = database.0.to_be_bytes();
-    Box::new([CATALOG, a, b, c, d])
+    [CATALOG, a, b, c, d].into()
 }
 
 /// The inverse of [`catalog_key`].

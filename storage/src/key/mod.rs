@@ -2,6 +2,7 @@
 //!
 //! Numbers in a key are big-endian and fixed-width, except in tuple elements.
 
+mod bytes;
 mod chunk;
 mod meta;
 mod number;
@@ -14,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 use std::fmt;
 
+pub use bytes::Key;
 pub use chunk::{
     CHUNK_BYTES, DocumentKind, DocumentOwner, FILE_COLLECTION_MAX, FILE_FIELD_MAX, chunks, document_owner, is_chunk,
 };
@@ -26,9 +28,6 @@ pub const KEY_BYTES_MAX: usize = 4096;
 
 /// The length of the key of a [`document`].
 pub const DOCUMENT_KEY_BYTES: usize = 24;
-
-/// The bytes of a key. They compare as the values they encode do.
-pub type Key = Box<[u8]>;
 
 macro_rules! id {
     ($(#[$doc:meta])* $name:ident($inner:ty)) => {
@@ -125,7 +124,7 @@ impl KeyRange {
             // The prefix has no successor: end beyond the greatest allowed key.
             None => end = vec![u8::MAX; KEY_BYTES_MAX + 1],
         }
-        KeyRange { start: prefix.into(), end: end.into_boxed_slice() }
+        KeyRange { start: prefix.into(), end: end.into() }
     }
     /// The range that contains `key` and no other key.
     pub fn only(key: &[u8]) -> KeyRange {
@@ -166,7 +165,7 @@ pub fn document(database: DatabaseId, collection: CollectionId, id: DocumentId) 
     let mut key = [0; DOCUMENT_KEY_BYTES];
     key[..8].copy_from_slice(&pair(database.0, collection.0));
     key[8..].copy_from_slice(&id.0);
-    Box::new(key)
+    key.into()
 }
 
 /// All documents of a collection.
@@ -216,7 +215,7 @@ pub fn successor(key: &[u8]) -> Key {
     let mut next = Vec::with_capacity(key.len() + 1);
     next.extend_from_slice(key);
     next.push(0);
-    next.into_boxed_slice()
+    next.into()
 }
 
 /// Checks a finished key against [`KEY_BYTES_MAX`].
@@ -228,7 +227,7 @@ pub fn finish(key: Vec<u8>) -> Result<Key> {
         return Err(Error::KeyTooLong { bytes: key.len(), limit: KEY_BYTES_MAX });
     }
     crate::meter::build(key.len());
-    Ok(key.into_boxed_slice())
+    Ok(key.into())
 }
 
 pub(crate) fn pair(first: u32, second: u32) -> [u8; 8] {

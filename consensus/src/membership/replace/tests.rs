@@ -64,7 +64,7 @@ async fn a_node_restored_from_an_older_copy_is_replaced() {
     cluster.open(3).await;
     for _ in 0..3 {
         let mut transaction = leader.begin(Consistency::Strong, soon()).await.unwrap();
-        transaction.put(Space::KeyValue, Box::new([7]), vec![7]);
+        transaction.put(Space::KeyValue, [7].into(), vec![7]);
         transaction.commit(CommitOptions::default(), soon()).await.unwrap();
     }
     let has_all = || async { cluster.nodes[&3].status().last_index == leader.status().last_index };

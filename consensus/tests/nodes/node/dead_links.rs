@@ -43,7 +43,7 @@ async fn later_readers_see_only_links_that_came_back() {
     let (_dir, node, linked) = tagged().await;
     let mut counts = begin(&node).await;
     assert_eq!(posts(&mut counts).await, 3);
-    counts.put(Space::Document, Box::new([9]), b"3 posts".to_vec());
+    counts.put(Space::Document, [9].into(), b"3 posts".to_vec());
     let mut deletes = begin(&node).await;
     deletes.unlink(&of(TAG)).unwrap();
     assert_eq!(posts(&mut deletes).await, 0);

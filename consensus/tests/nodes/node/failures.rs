@@ -82,7 +82,7 @@ async fn a_node_without_its_majority_says_so_at_once() {
     write(&node, "a", "1").await;
     // As if two more voters had been added: format 1, then a ConfState with three voters.
     let mut change = begin(&node).await;
-    change.put(Space::Meta, Box::new([3]), vec![1, 0x08, 1, 0x08, 2, 0x08, 3]);
+    change.put(Space::Meta, [3].into(), vec![1, 0x08, 1, 0x08, 2, 0x08, 3]);
     commit(change).await.unwrap();
     let began = begin(&node).await;
     node.close().await.unwrap();

@@ -103,7 +103,7 @@ async fn batch(
         let (links_back, record) = (unlinked.inverse_links, key::document_id(key)?);
         let mut back = TombstoneId { links: links_back, record, ..*unlinked }.near();
         key::push_id(&mut back, unlinked.record);
-        links.push((back.into_boxed_slice(), Key::from(&**key)));
+        links.push((back.into(), Key::from(&**key)));
     }
     links.sort_unstable();
     let backs: Vec<Key> = links.iter().map(|(back, _)| back.clone()).collect();

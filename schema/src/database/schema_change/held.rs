@@ -188,7 +188,7 @@ impl HeldWrites {
         }
         for (_, key, _) in self.writes.iter_mut().filter(|(space, ..)| *space == Space::Index) {
             let index = key::index_id(key).map_err(NodeError::from)?;
-            key[..OWNER_BYTES].copy_from_slice(&key::index(self.database.id(), numbers[&index]));
+            *key = [&key::index(self.database.id(), numbers[&index]), &key[OWNER_BYTES..]].concat().into();
         }
         Ok(self)
     }

@@ -31,7 +31,7 @@ fn entry(database: DatabaseId, from: &Pairs, (near, far): Pair) -> Key {
     if !from.unique {
         key::push_id(&mut key, other);
     }
-    key.into_boxed_slice()
+    key.into()
 }
 
 /// The pairs that a transaction has added or removed so far.

@@ -129,7 +129,7 @@ impl OrderedRange {
         if with_id {
             key::push_id(&mut bytes, id);
         }
-        CursorPosition { shared: !with_id, ..CursorPosition::row(bytes.into_boxed_slice()) }
+        CursorPosition { shared: !with_id, ..CursorPosition::row(bytes.into()) }
     }
 }
 

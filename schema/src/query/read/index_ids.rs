@@ -282,7 +282,7 @@ impl Reader<'_> {
             key::push_id(&mut key, id);
             key
         };
-        Some(KeyRange::inclusive(at(least).into_boxed_slice(), &at(greatest)))
+        Some(KeyRange::inclusive(at(least).into(), &at(greatest)))
     }
 
     async fn points_and_ranges(

@@ -16,7 +16,7 @@ use crate::query::select::Outputs;
 use crate::view::{Record, Tried};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::{buggify_setting, mutant};
-use vivarium_storage::{DocumentId, KeyRange, key};
+use vivarium_storage::{DocumentId, Key, KeyRange, key};
 
 /// Entries of a parent that the shared batch reads for a count. The rest is counted separately.
 const COUNT_BATCH: usize = 1_000;
@@ -83,7 +83,7 @@ impl Reader<'_> {
         // One extra entry shows whether there is another page. Most totals are small enough for the same batch.
         let shown = window.offset + window.count + 1;
         let limit = if outputs.total { shown.max(COUNT_BATCH) } else { shown };
-        let nothing = KeyRange { start: Box::default(), end: Box::default() };
+        let nothing = KeyRange { start: Key::default(), end: Key::default() };
         let scan =
             |parent: &DocumentId| match OrderedRange::of(self.view.database(), access_path, elements, Some(*parent)) {
                 Some(ordered) => Scan { range: ordered.range, reverse: ordered.reverse != window.backward, limit },

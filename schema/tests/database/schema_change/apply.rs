@@ -430,7 +430,7 @@ fn dropped_collections_and_indexes_are_deleted() {
         let people = fixture.collection("Person").id;
         assert_eq!(fixture.rows(Space::Document, key::documents(DATABASE, people)).await.len(), 3);
         let owners: Vec<u32> = fixture.collection("Person").indexes.iter().map(|index| index.id.0).collect();
-        let everything = vivarium_storage::KeyRange { start: Box::new([0]), end: Box::new([255]) };
+        let everything = vivarium_storage::KeyRange { start: [0].into(), end: [255].into() };
         for (row, _) in fixture.rows(Space::Index, everything).await {
             let index = u32::from_be_bytes(row[4..8].try_into().unwrap());
             assert!(owners.contains(&index), "an entry of index {index} is left");
@@ -615,7 +615,7 @@ fn an_interrupted_change_is_finished_when_the_database_opens() {
         assert_eq!(column(&fixture, "shoe").await, ["42", "42", "42"]);
         // A commit that lands after the drop is not lost either, as applying the same schema again shows.
         let mut transaction = fixture.node.begin(Consistency::Strong, deadline()).await.unwrap();
-        transaction.put(Space::KeyValue, Box::new([1]), vec![1]);
+        transaction.put(Space::KeyValue, [1].into(), vec![1]);
         transaction.commit(CommitOptions::default(), deadline()).await.unwrap();
     });
 }

@@ -39,7 +39,7 @@ impl Source {
     pub async fn commit(&self) -> Version {
         let deadline = runtime::now() + Duration::from_secs(60);
         let mut transaction = self.node.begin(Consistency::Strong, deadline).await.unwrap();
-        transaction.put(Space::Index, Box::new([1; 9]), vec![1]);
+        transaction.put(Space::Index, [1; 9].into(), vec![1]);
         transaction.commit(CommitOptions::default(), deadline).await.unwrap().version
     }
 

@@ -372,7 +372,7 @@ impl DataCounter<'_> {
         let related = |index| {
             // Null references sort first.
             let mut range = KeyRange::prefix(&key::index(self.database, index));
-            range.start = relation_prefix(self.database, index, DocumentId([0; 16])).into_boxed_slice();
+            range.start = relation_prefix(self.database, index, DocumentId([0; 16])).into();
             Scan { range, reverse: false, limit: 1 }
         };
         let rows = snapshot.scan_many(Space::Index, &indexes.map(related)).await?;
