@@ -1,7 +1,8 @@
-//! Runs users' code, which cannot always be interrupted, on threads that do nothing else.
+//! Runs users' code, which cannot always be interrupted, on threads of its own. After each piece of work, its thread
+//! continues the short request that waited for it, and takes that request's next work.
 //!
-//! Invariant: no work waits for other work here, so the callers bound the threads. In simulation work runs inline, and
-//! takes no time.
+//! Invariant: no work waits for another request here, so the callers bound the threads. In simulation work runs inline,
+//! and takes no time.
 
 #[cfg(not(madsim))]
 pub use threads::{isolate, isolated_cores};
@@ -24,10 +25,14 @@ pub const fn isolated_cores() -> usize {
 #[cfg(not(madsim))]
 mod threads {
     use crate::runtime::os_thread::{OsThread, own_cpu_time};
+    use crate::runtime::short_request::{Woken, catch_wake};
     use crate::runtime::{thread, timeout};
+    use std::cell::Cell;
     use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
     use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+    use std::thread::ThreadId;
     use std::time::Duration;
+    use tokio::runtime::Handle;
     use tokio::sync::oneshot;
 
     /// Work that is close to its limit may be off the CPU for long. Its clock is read no more often than this.
@@ -36,10 +41,18 @@ mod threads {
     /// The threads without work. The last one has the warmest caches.
     static IDLE: Mutex<Vec<Vacancy>> = Mutex::new(Vec::new());
 
+    thread_local! {
+        /// That of this thread, while it continues a request that has not given it work yet.
+        static OWN: Cell<Option<Vacancy>> = const { Cell::new(None) };
+    }
+
     type Work = Box<dyn FnOnce(OsThread, Vacancy) + Send>;
 
     /// Gives a thread its next work. Dropping it ends the thread.
-    struct Vacancy(oneshot::Sender<Work>);
+    struct Vacancy {
+        thread: ThreadId,
+        sender: oneshot::Sender<Work>,
+    }
 
     enum Progress {
         Sent,
@@ -70,6 +83,7 @@ mod threads {
         let (sender, mut result) = oneshot::channel();
         let observer = Observer(Arc::new(Mutex::new(Progress::Sent)));
         let progress = observer.0.clone();
+        let runtime = Handle::current();
         start(Box::new(move |thread, vacancy| {
             let began = own_cpu_time();
             if !advance(&progress, Progress::Running(thread, began)) {
@@ -81,7 +95,9 @@ mod threads {
                 // First, so that the caller's next work finds this thread.
                 lock(&IDLE).push(vacancy);
                 // The receiver may have gone just now.
-                let _ = sender.send((outcome, own_cpu_time() - began));
+                if let Some(request) = catch_wake(|| drop(sender.send((outcome, own_cpu_time() - began)))) {
+                    continue_request(request, &runtime);
+                }
             }
         }));
         let mut left = limit;
@@ -94,10 +110,25 @@ mod threads {
         }
     }
 
+    /// Continues a request on this thread, unless other work has taken the thread already.
+    fn continue_request(request: Arc<dyn Woken>, runtime: &Handle) {
+        let thread = std::thread::current().id();
+        let own = lock(&IDLE).extract_if(.., |vacancy| vacancy.thread == thread).next();
+        if own.is_none() {
+            return request.caller().wake();
+        }
+
+        OWN.set(own);
+        let _entered = runtime.enter();
+        let caller = request.run_here();
+        lock(&IDLE).extend(OWN.take());
+        caller.into_iter().for_each(std::task::Waker::wake);
+    }
+
     fn start(work: Work) {
-        let idle = lock(&IDLE).pop();
+        let idle = OWN.take().or_else(|| lock(&IDLE).pop());
         match idle {
-            Some(Vacancy(sender)) => assert!(sender.send(work).is_ok(), "an idle thread waits for work"),
+            Some(Vacancy { sender, .. }) => assert!(sender.send(work).is_ok(), "an idle thread waits for work"),
             None => drop(thread("function", move || serve(work))),
         }
     }
@@ -107,7 +138,7 @@ mod threads {
         let mut next = Some(first);
         while let Some(work) = next {
             let (sender, receiver) = oneshot::channel();
-            work(thread, Vacancy(sender));
+            work(thread, Vacancy { thread: std::thread::current().id(), sender });
             next = receiver.blocking_recv().ok();
         }
     }

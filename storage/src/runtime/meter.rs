@@ -14,8 +14,9 @@ tokio::task_local! {
     static OFFLOADED: Observed;
 }
 
-/// What a request on the pool shares with the task that waits for it.
-struct Observed {
+/// What a request on another thread shares with the task that waits for it.
+#[derive(Clone)]
+pub(super) struct Observed {
     meter: Option<WorkMeter>,
     is_abandoned: Arc<AtomicBool>,
 }
@@ -63,6 +64,27 @@ impl Drop for Queued {
             meter.0.is_queued.store(false, Ordering::SeqCst);
             meter.0.queued_changed.notify_one();
         }
+    }
+}
+
+impl Observed {
+    /// For a request of the calling task.
+    pub(super) fn of_caller() -> Observed {
+        Observed { meter: CURRENT.try_with(WorkMeter::clone).ok(), is_abandoned: Arc::default() }
+    }
+
+    /// Ends the request's running section, because nobody waits for its result.
+    pub(super) fn abandon(&self) {
+        self.is_abandoned.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_abandoned(&self) -> bool {
+        self.is_abandoned.load(Ordering::Relaxed)
+    }
+
+    /// Runs one poll of the request outside its caller's task.
+    pub(super) fn run<T>(&self, poll: impl FnOnce() -> T) -> T {
+        OFFLOADED.sync_scope(self.clone(), poll)
     }
 }
 
@@ -133,8 +155,7 @@ impl WorkMeter {
 /// Adds steps to the meter of the current request. Breaks if that must end.
 pub(crate) fn count_steps(steps: usize) -> ControlFlow<()> {
     let on_pool = OFFLOADED.try_with(|observed| {
-        observed.meter.as_ref().is_some_and(|meter| meter.add_steps(steps))
-            || observed.is_abandoned.load(Ordering::Relaxed)
+        observed.meter.as_ref().is_some_and(|meter| meter.add_steps(steps)) || observed.is_abandoned()
     });
     match on_pool.or_else(|_| CURRENT.try_with(|meter| meter.add_steps(steps))) {
         Ok(true) => ControlFlow::Break(()),
@@ -144,14 +165,13 @@ pub(crate) fn count_steps(steps: usize) -> ControlFlow<()> {
 
 /// Charges the running time of a section that goes on, so that its query changes lanes before it is suspended.
 pub(super) fn count_turn(work: Duration) {
-    // Only a request on the pool has an observer that runs meanwhile.
+    // Only a request on another thread has an observer that runs meanwhile.
     let _ = OFFLOADED.try_with(|observed| observed.meter.iter().for_each(|meter| meter.charge(work)));
 }
 
-/// Wraps `request` so that it charges the calling task's meter, if there is one, wherever it is polled.
-pub(super) fn metered<T>(mut request: BoxFuture<'static, T>, is_abandoned: Arc<AtomicBool>) -> impl Future<Output = T> {
-    let meter = CURRENT.try_with(WorkMeter::clone).ok();
-    let observed = Observed { meter: meter.clone(), is_abandoned };
+/// Wraps `request` so that it charges its caller's meter, if there is one, wherever it is polled.
+pub(super) fn metered<T>(mut request: BoxFuture<'static, T>, observed: Observed) -> impl Future<Output = T> {
+    let meter = observed.meter.clone();
     let polling = std::future::poll_fn(move |context| {
         let began = super::now();
         let polled = request.as_mut().poll(context);

@@ -15,6 +15,8 @@ mod os_thread;
 mod probes;
 mod relay;
 mod scheduler;
+#[cfg(not(madsim))]
+mod short_request;
 mod task;
 #[cfg(test)]
 mod tests;

@@ -33,19 +33,15 @@ pub const fn idle_cores() -> usize {
 #[cfg(not(madsim))]
 mod threads {
     use super::{BoxFuture, Duration};
-    use crate::runtime::meter::metered;
-    use crate::runtime::{Task, Threads, now};
+    use crate::runtime::meter::{Observed, metered};
+    use crate::runtime::short_request::{Outcome, SHORT, ShortRequest};
+    use crate::runtime::{Task, Threads};
     use std::panic::resume_unwind;
     use std::pin::Pin;
-    use std::sync::atomic::{AtomicBool, Ordering};
-    use std::sync::{Arc, OnceLock};
+    use std::sync::OnceLock;
     use std::task::{Context, Poll};
     use tokio::runtime::{Builder, Runtime};
     use tokio::task::JoinHandle;
-
-    /// The running time after which a request counts as long. Most take less, and switching threads would cost them a
-    /// tenth of their time.
-    const SHORT: Duration = Duration::from_millis(1);
 
     /// Runs a request on the caller's thread while it is short, then on the pool for long requests. The request must
     /// yield regularly; `first` estimates its work before the first yield. Dropping this future cancels it at its next
@@ -53,22 +49,13 @@ mod threads {
     ///
     /// # Panics
     /// When the request panics.
-    pub async fn offload<T: Send + 'static>(first: Duration, mut request: BoxFuture<'static, T>) -> T {
+    pub async fn offload<T: Send + 'static>(first: Duration, request: BoxFuture<'static, T>) -> T {
         if first >= SHORT {
             return Offloaded::spawn(request).await;
         }
-        let mut worked = Duration::ZERO;
-        let short = std::future::poll_fn(|context| {
-            let began = now();
-            if let Poll::Ready(answer) = request.as_mut().poll(context) {
-                return Poll::Ready(Some(answer));
-            }
-            worked += now() - began;
-            if worked >= SHORT { Poll::Ready(None) } else { Poll::Pending }
-        });
-        match short.await {
-            Some(answer) => answer,
-            None => Offloaded::spawn(request).await,
+        match ShortRequest::new(request).await {
+            Outcome::Finished(answer) => answer,
+            Outcome::Long(request) => Offloaded::spawn(request).await,
         }
     }
 
@@ -96,13 +83,13 @@ mod threads {
     struct Offloaded<T> {
         task: JoinHandle<T>,
         /// Ends its running section, which an abort would wait for.
-        is_abandoned: Arc<AtomicBool>,
+        observed: Observed,
     }
 
     impl<T: Send + 'static> Offloaded<T> {
         fn spawn(request: BoxFuture<'static, T>) -> Offloaded<T> {
-            let is_abandoned = Arc::<AtomicBool>::default();
-            Offloaded { task: threads().spawn(metered(request, is_abandoned.clone())), is_abandoned }
+            let observed = Observed::of_caller();
+            Offloaded { task: threads().spawn(metered(request, observed.clone())), observed }
         }
     }
 
@@ -118,7 +105,7 @@ mod threads {
 
     impl<T> Drop for Offloaded<T> {
         fn drop(&mut self) {
-            self.is_abandoned.store(true, Ordering::Relaxed);
+            self.observed.abandon();
             self.task.abort();
         }
     }
