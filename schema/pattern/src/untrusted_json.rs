@@ -7,7 +7,9 @@ use serde::Deserialize;
 use serde::de::Error as _;
 use serde_json::{Error, Result};
 
-const RESERVED_NAMES: [&str; 2] = ["$serde_json::private::Number", "$serde_json::private::RawValue"];
+/// The only member of the object as which `serde_json` hands the digits of a number to a visitor.
+pub const NUMBER_MEMBER: &str = "$serde_json::private::Number";
+const RESERVED_NAMES: [&str; 2] = [NUMBER_MEMBER, "$serde_json::private::RawValue"];
 /// What a parsed object takes, a list with the least room that it gets, and each further value in either.
 const OBJECT_BYTES: usize = 256;
 const LIST_BYTES: usize = 320;

@@ -14,6 +14,7 @@ use crate::catalog::{
     BLOCKED_MEMBER, Catalog, Collection, IDENTITIES_MEMBER, PASSWORD_HASH_MEMBER, Scalar, SignInMethod,
 };
 use crate::input_path::InputPath;
+use crate::write::violation::input_json;
 use crate::{ApiError, Code, GlobalId, Input, TransactionError, scalar};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -85,16 +86,17 @@ impl Carried {
     ///
     /// # Errors
     /// `BAD_USER_INPUT` unless they are as an export writes them, and the schema has a use for them.
-    pub(super) fn read(catalog: &Catalog, collection: &Collection, record: &Value) -> Result<Carried, ApiError> {
+    pub(super) fn read(catalog: &Catalog, collection: &Collection, record: &Input) -> Result<Carried, ApiError> {
         if !catalog.has_users_in(collection) {
             return Ok(Carried::default());
         }
+        let member = |name: &str| record.field(name).map_or(Value::Null, input_json);
         let refusal = |name: &str, message: &str| InputPath::Root(&[]).name(name).fail(Code::BadUserInput, message);
-        let is_blocked = match &record[BLOCKED_MEMBER] {
+        let is_blocked = match member(BLOCKED_MEMBER) {
             Value::Null => false,
             value => value.as_bool().ok_or_else(|| refusal(BLOCKED_MEMBER, "This is true, or left out."))?,
         };
-        let listed = Option::<Vec<Identity>>::deserialize(&record[IDENTITIES_MEMBER]).ok();
+        let listed = Option::<Vec<Identity>>::deserialize(member(IDENTITIES_MEMBER)).ok();
         let identities: Option<Vec<LinkedIdentity>> =
             listed.and_then(|listed| listed.into_iter().flatten().map(Identity::linked).collect());
         let malformed = "This is a list of objects with id, provider, email and createdAt, as an export writes it.";
@@ -106,7 +108,7 @@ impl Carried {
             );
             return Err(refusal(IDENTITIES_MEMBER, &message));
         }
-        let password_hash = read_password_hash(catalog, &record[PASSWORD_HASH_MEMBER]);
+        let password_hash = read_password_hash(catalog, &member(PASSWORD_HASH_MEMBER));
         let password_hash = password_hash.map_err(|message| refusal(PASSWORD_HASH_MEMBER, &message))?;
         Ok(Carried { is_blocked, identities, password_hash })
     }

@@ -1,5 +1,6 @@
 //! The request and the result of a batch import.
 
+use super::line::Line;
 use crate::Code;
 use serde::{Deserialize, Serialize};
 
@@ -55,7 +56,7 @@ pub struct BulkRow {
     #[serde(default)]
     pub place: Option<u64>,
     /// Its fields, as an export writes them.
-    pub record: serde_json::Value,
+    pub record: Line,
 }
 
 /// How to handle an existing record with the same id or unique key but different values.

@@ -3,7 +3,7 @@
 //! Invariant: the steps of a batch and its position are one commit, so a follower that crashes applies nothing twice.
 
 use super::change_batch::{Action, ChangeBatch, ChangeStep, ChangesWritten, POSITIONS, Position, duplicate};
-use super::{Bulk, read, references, row, sql_texts};
+use super::{Bulk, line, read, references, row, sql_texts};
 use crate::catalog::{Collection, Field, FieldKind};
 use crate::commit::TransactOptions;
 use crate::database::request::response;
@@ -283,10 +283,8 @@ impl<'a> Replay<'a> {
 
     async fn input(&mut self, collection: &Collection, fields: &Fields) -> Result<Input, TransactionError> {
         let catalog = self.writer.view.catalog();
-        let mut fields = Cow::Borrowed(fields);
-        if references::has_nested_keys(catalog, collection, &fields) {
-            references::resolve_nested_keys(&mut self.writer.view, collection, fields.to_mut()).await?;
-        }
+        let mut fields = line::plain_object(fields);
+        references::resolve_nested_keys(&mut self.writer.view, collection, &mut fields).await?;
         Ok(row::members(catalog, collection, &fields, &InputPath::Root(&[]))?)
     }
 

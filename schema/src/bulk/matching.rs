@@ -39,20 +39,40 @@ pub(super) struct Found {
     pub(super) begun: bool,
 }
 
+/// A unique key of plain values, by which rows are matched.
+pub(super) struct Identity<'c> {
+    fields: Vec<&'c Field>,
+    index: &'c Index,
+    /// Its name in the collection's Key type.
+    name: String,
+}
+
+impl<'c> Identity<'c> {
+    /// Those of a collection, in order of precedence.
+    pub(super) fn all(catalog: &Catalog, collection: &'c Collection) -> Vec<Identity<'c>> {
+        let identity = |fields: Vec<&'c Field>| {
+            let is_over = |index: &&Index| {
+                index.elements.len() == fields.len()
+                    && index.elements.iter().zip(&fields).all(|(element, field)| element.path == [field.id])
+            };
+            let index = collection.keys().find(is_over).expect("the fields are those of a unique key");
+            Identity { fields, index, name: collection.key_field(catalog, index) }
+        };
+        row::identities(collection).map(identity).collect()
+    }
+}
+
 impl<'a> BatchImport<'a> {
-    pub(super) fn read(&self, at: usize, given: &'a BulkRow) -> Result<Row<'a>, ApiError> {
-        let input = row::create(self.catalog, self.collection, &given.record, &InputPath::Root(&[]))?;
-        let account = Carried::read(self.catalog, self.collection, &given.record)?;
+    pub(super) fn read(&self, identities: &[Identity<'_>], at: usize, given: &'a BulkRow) -> Result<Row<'a>, ApiError> {
+        let input = row::create(self.catalog, self.collection, &given.record.0, &InputPath::Root(&[]))?;
+        let account = Carried::read(self.catalog, self.collection, &given.record.0)?;
         let mut names = Vec::new();
         if let Some(id) = input.field("id") {
             let key = Input::Object(vec![("id".to_owned(), id.clone())]);
             names.push(RecordKey::read(self.catalog, self.database, self.collection, &key, &InputPath::Root(&[]))?);
         }
-        for fields in row::identities(self.collection) {
-            let values = fields.iter().map(|field| input.field(&field.name).filter(|value| **value != Input::Null));
-            let Some(values) = values.collect::<Option<Vec<&Input>>>() else { continue };
-            let key = self.unique_key(&fields, &values)?;
-            names.push(key);
+        for identity in identities {
+            names.extend(self.unique_key(identity, &input)?);
         }
         let with = |other: &'a Option<String>| given.source.iter().chain(other).filter(|_| names.is_empty());
         let sources = with(&given.seen_as).flat_map(|source| self.sources.all(source)).collect();
@@ -63,40 +83,40 @@ impl<'a> BatchImport<'a> {
         Ok(Row { at, given, input, account, names, sources, kept, place })
     }
 
-    /// The key of a unique index that is made of these fields.
-    fn unique_key(&self, fields: &[&crate::catalog::Field], values: &[&Input]) -> Result<RecordKey, ApiError> {
-        let ids: Vec<_> = fields.iter().map(|field| field.id).collect();
-        let is_over = |index: &&Index| {
-            index.elements.len() == ids.len() && index.elements.iter().zip(&ids).all(|(one, id)| one.path == [*id])
+    /// The key that a row has in an identity, unless a value is missing.
+    fn unique_key(&self, identity: &Identity<'_>, input: &Input) -> Result<Option<RecordKey>, ApiError> {
+        let Identity { fields, index, name } = identity;
+        let value = |field: &Field| input.field(&field.name).filter(|value| **value != Input::Null);
+        let read = |value: &Input, path: &InputPath<'_>| {
+            RecordKey::of(self.catalog, self.database, (self.collection, *index), (name.as_str(), value), path)
         };
-        let index = self.collection.keys().find(is_over).expect("the fields are those of a unique key");
-        let name = self.collection.key_field(self.catalog, index);
+
         let path = InputPath::Root(&[]);
-        let read = |name: &str, value: &Input, path: &InputPath<'_>| {
-            RecordKey::of(self.catalog, self.database, (self.collection, index), (name, value), path)
-        };
-        match (fields, values) {
-            ([field], [value]) => read(&name, value, &path.name(&field.name)),
-            _ => {
-                let parts = self.collection.key_parts(self.catalog, index).into_iter();
-                let parts = parts.zip(values).map(|(part, value)| (part, (*value).clone()));
-                read(&name, &Input::Object(parts.collect()), &path)
-            }
+        if let [field] = fields[..] {
+            return value(field).map(|value| read(value, &path.name(&field.name))).transpose();
         }
+        let parts = self.collection.key_parts(self.catalog, index).into_iter().zip(fields);
+        let parts: Option<Vec<_>> = parts.map(|(part, field)| Some((part, value(field)?.clone()))).collect();
+        parts.map(|parts| read(&Input::Object(parts), &path)).transpose()
     }
 
     /// The existing record of each row.
     pub(super) async fn find(&mut self, rows: &[Row<'_>]) -> Result<Vec<Option<Found>>, TransactionError> {
-        let cells = |row: &Row<'_>| {
-            let named = row.names.iter().flat_map(|name| name.cells(self.database, self.collection));
-            named.chain(row.sources.iter().map(|key| (Space::Meta, key.clone()))).collect::<Vec<_>>()
-        };
-        let wanted: Vec<(Space, Key)> = rows.iter().flat_map(cells).collect();
+        let mut wanted = Vec::with_capacity(rows.len());
+        for row in rows {
+            wanted.extend(row.names.iter().flat_map(|name| name.cells(self.database, self.collection)));
+            wanted.extend(row.sources.iter().map(|key| (Space::Meta, key.clone())));
+        }
         let mut there = BTreeMap::new();
         for space in [Space::Document, Space::Index, Space::Meta] {
             let keys = wanted.iter().filter(|(of, _)| *of == space).map(|(_, key)| key.clone()).collect();
             there.extend(self.cells(space, keys).await?.into_iter().map(|(key, cell)| ((space as u8, key), cell)));
         }
+        // The usual case of a first import.
+        if there.is_empty() {
+            return Ok(vec![None; rows.len()]);
+        }
+
         let mut named: Vec<Vec<DocumentId>> = Vec::with_capacity(rows.len());
         let mut made: Vec<Vec<DocumentId>> = Vec::with_capacity(rows.len());
         for row in rows {

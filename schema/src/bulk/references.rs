@@ -4,11 +4,11 @@
 //! takes only an id for a part of a key that is itself a reference, whereas a line may have that record's key there.
 
 use super::batch::BulkBatch;
+use super::line::member_mut;
 use super::row;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar, natural_key};
 use crate::view::View;
-use crate::{GlobalId, TransactionError};
-use serde_json::{Map, Value};
+use crate::{GlobalId, Input, TransactionError};
 use std::collections::BTreeSet;
 use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::BoxFuture;
@@ -25,13 +25,16 @@ pub(super) async fn with_keys(
         let Some(target) = field.relation().and_then(|(target, _)| catalog.collection(target)) else { continue };
         let is_text = |kind: FieldKind| matches!(kind, FieldKind::Scalar(Scalar::String | Scalar::Id));
         let Some(natural) = natural_key(catalog, target).filter(|natural| is_text(natural.kind)) else { continue };
-        let values = batch.rows.iter().filter_map(|row| row.record.get(&field.name));
-        let values = values.flat_map(|value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice));
+        let values = batch.rows.iter().filter_map(|row| row.record.0.field(&field.name));
+        let values = values.flat_map(|value| match value {
+            Input::List(items) => items.as_slice(),
+            value => std::slice::from_ref(value),
+        });
         let mut missing: BTreeSet<DocumentId> = values.filter_map(|value| foreign_id(value, target.id)).collect();
         if missing.is_empty() {
             continue;
         }
-        for own in batch.rows.iter().filter_map(|row| foreign_id(row.record.get("id")?, target.id)) {
+        for own in batch.rows.iter().filter_map(|row| foreign_id(row.record.0.field("id")?, target.id)) {
             missing.remove(&own);
         }
         let keys: Vec<Key> = missing.iter().map(|id| key::document(database, target.id, *id)).collect();
@@ -41,14 +44,14 @@ pub(super) async fn with_keys(
             continue;
         }
         let rows = changed.get_or_insert_with(|| batch.clone()).rows.iter_mut();
-        for value in rows.filter_map(|row| row.record.get_mut(&field.name)) {
+        for value in rows.filter_map(|row| member_mut(&mut row.record.0, &field.name)) {
             let values = match value {
-                Value::Array(items) => items.as_mut_slice(),
+                Input::List(items) => items.as_mut_slice(),
                 value => std::slice::from_mut(value),
             };
             for value in values {
                 if foreign_id(value, target.id).is_some_and(|id| missing.contains(&id)) {
-                    *value = Value::Object(Map::from_iter([(natural.name.clone(), value.take())]));
+                    *value = Input::Object(vec![(natural.name.clone(), value.clone())]);
                 }
             }
         }
@@ -63,24 +66,22 @@ pub(super) async fn with_nested_ids(
     batch: &BulkBatch,
 ) -> Result<Option<BulkBatch>, TransactionError> {
     let catalog = view.catalog();
-    if !batch.rows.iter().any(|row| row.record.as_object().is_some_and(|it| has_nested_keys(catalog, collection, it))) {
+    if !batch.rows.iter().any(|row| has_nested_keys(catalog, collection, &row.record.0)) {
         return Ok(None);
     }
 
     let mut batch = batch.clone();
     for row in &mut batch.rows {
-        if let Value::Object(record) = &mut row.record {
-            resolve_nested_keys(&mut view, collection, record).await?;
-        }
+        resolve_nested_keys(&mut view, collection, &mut row.record.0).await?;
     }
     Ok(Some(batch))
 }
 
 /// Whether a reference of a record has a nested key.
-pub(super) fn has_nested_keys(catalog: &Catalog, collection: &Collection, record: &Map<String, Value>) -> bool {
+fn has_nested_keys(catalog: &Catalog, collection: &Collection, record: &Input) -> bool {
     collection.fields.iter().any(|field| {
         let FieldKind::ToOne { target, .. } = field.kind else { return false };
-        let key = record.get(&field.name).zip(catalog.collection(target));
+        let key = record.field(&field.name).zip(catalog.collection(target));
         key.is_some_and(|(key, target)| !nested_keys(catalog, target, key).is_empty())
     })
 }
@@ -89,11 +90,11 @@ pub(super) fn has_nested_keys(catalog: &Catalog, collection: &Collection, record
 pub(super) async fn resolve_nested_keys(
     view: &mut View<'_>,
     collection: &Collection,
-    record: &mut Map<String, Value>,
+    record: &mut Input,
 ) -> Result<(), TransactionError> {
     for field in &collection.fields {
         if let FieldKind::ToOne { target, .. } = field.kind
-            && let Some(key) = record.get_mut(&field.name)
+            && let Some(key) = member_mut(record, &field.name)
         {
             resolve_parts(view, target, key).await?;
         }
@@ -105,47 +106,50 @@ pub(super) async fn resolve_nested_keys(
 fn resolve_parts<'f>(
     view: &'f mut View<'_>,
     target: CollectionId,
-    key: &'f mut Value,
+    key: &'f mut Input,
 ) -> BoxFuture<'f, Result<(), TransactionError>> {
     Box::pin(async move {
-        for (pointer, inner) in nested_keys(view.catalog(), view.collection(target), key) {
-            let Some(part) = key.pointer_mut(&pointer) else { continue };
+        for (names, inner) in nested_keys(view.catalog(), view.collection(target), key) {
+            let Some(part) = names.iter().try_fold(&mut *key, |key, name| member_mut(key, name)) else { continue };
             resolve_parts(view, inner, part).await?;
 
             // No record has this id, so the writer reports that the target is missing, and the line waits for it.
             let absent = DocumentId([0; 16]);
-            let document = match view.find(view.collection(inner), &row::plain(part), &[]).await {
+            let document = match view.find(view.collection(inner), part, &[]).await {
                 Ok(found) => found.unwrap_or(absent),
                 // The writer rejects the line.
                 Err(TransactionError::Failed(_)) => continue,
                 Err(abort) => return Err(abort),
             };
-            *part = GlobalId { collection: inner, document }.to_string().into();
+            *part = Input::String(GlobalId { collection: inner, document }.to_string());
         }
         Ok(())
     })
 }
 
-/// The parts of a key of `target` that are keys themselves, each as a JSON pointer and the collection that it refers to.
-fn nested_keys(catalog: &Catalog, target: &Collection, key: &Value) -> Vec<(String, CollectionId)> {
-    let member = key.as_object().and_then(|members| members.iter().next());
-    let Some((name, _)) = member.filter(|(_, value)| value.is_object() && !row::names_none(value)) else {
+/// The parts of a key of `target` that are keys themselves, each as the names of its path and the collection that it refers to.
+fn nested_keys(catalog: &Catalog, target: &Collection, key: &Input) -> Vec<(Vec<String>, CollectionId)> {
+    let is_object = |value: &Input| matches!(value, Input::Object(_));
+    let member = if let Input::Object(members) = key { members.first() } else { None };
+    let Some((name, _)) = member.filter(|(_, value)| is_object(value) && !row::names_none(value)) else {
         return Vec::new();
     };
     let Some(index) = target.key_named(catalog, name) else { return Vec::new() };
 
     let mut nested = Vec::new();
     for (element, part) in index.elements.iter().zip(target.key_parts(catalog, index)) {
-        let pointer = if index.elements.len() == 1 { format!("/{name}") } else { format!("/{name}/{part}") };
+        let names = if index.elements.len() == 1 { vec![name.clone()] } else { vec![name.clone(), part] };
+        let value = names.iter().try_fold(key, |key, name| key.field(name));
         let relation = target.field_at(catalog, &element.path).and_then(Field::relation);
-        if let Some((inner, _)) = relation.filter(|_| key.pointer(&pointer).is_some_and(Value::is_object)) {
-            nested.push((pointer, inner));
+        if let Some((inner, _)) = relation.filter(|_| value.is_some_and(is_object)) {
+            nested.push((names, inner));
         }
     }
     nested
 }
 
 /// The document of an id that does not name this collection: it is from another server, or no id at all.
-fn foreign_id(value: &Value, target: CollectionId) -> Option<DocumentId> {
-    GlobalId::parse(value.as_str()?).filter(|id| id.collection != target).map(|id| id.document)
+fn foreign_id(value: &Input, target: CollectionId) -> Option<DocumentId> {
+    let Input::String(text) = value else { return None };
+    GlobalId::parse(text).filter(|id| id.collection != target).map(|id| id.document)
 }

@@ -4,9 +4,11 @@
 //! Nested keys are resolved before, by [`references`](super::references).
 //! Null under a dotted name, such as `home.city`, clears that member of a stored embedded value, and has no other effect.
 
+use super::line::member_or;
 use super::sql_texts;
 use crate::catalog::{ACCOUNT_MEMBERS, Catalog, Collection, Field, FieldKind, PASSWORD_HASH_MEMBER, natural_key};
 use crate::input_path::InputPath;
+use crate::write::violation::input_json;
 use crate::{ApiError, Code, GlobalId, Input, spelling};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
@@ -14,8 +16,12 @@ use vivarium_storage::{CollectionId, Document, FieldId, ValueRef};
 
 /// Whether an id or a unique key identifies the record, so that it can be matched without its source.
 pub fn has_identity(collection: &Collection, record: &Map<String, Value>) -> bool {
-    let given = |name: &str| record.get(name).is_some_and(|value| !value.is_null());
-    given("id") || identities(collection).any(|fields| fields.iter().all(|field| given(&field.name)))
+    is_identified(collection, |name| record.get(name).is_some_and(|value| !value.is_null()))
+}
+
+/// As [`has_identity`], for a record in which `is_given` tells the members that are not null.
+pub(super) fn is_identified(collection: &Collection, is_given: impl Fn(&str) -> bool) -> bool {
+    is_given("id") || identities(collection).any(|fields| fields.iter().all(|field| is_given(&field.name)))
 }
 
 /// The fields of each unique key that is made of plain values.
@@ -37,28 +43,28 @@ pub(super) fn identities(collection: &Collection) -> impl Iterator<Item = Vec<&F
 pub(super) fn create(
     catalog: &Catalog,
     collection: &Collection,
-    record: &Value,
+    record: &Input,
     path: &InputPath<'_>,
 ) -> Result<Input, ApiError> {
     let is_of_account = |name: &str| ACCOUNT_MEMBERS.contains(&name) || name == PASSWORD_HASH_MEMBER;
     match record {
-        Value::Object(given) if catalog.has_users_in(collection) && given.keys().any(|name| is_of_account(name)) => {
-            let mut fields = given.clone();
-            fields.retain(|name, _| !is_of_account(name));
-            members(catalog, collection, &fields, path)
+        Input::Object(given)
+            if catalog.has_users_in(collection) && given.iter().any(|(name, _)| is_of_account(name)) =>
+        {
+            let fields = given.iter().filter(|(name, _)| !is_of_account(name)).cloned().collect();
+            members(catalog, collection, &Input::Object(fields), path)
         }
-        Value::Object(given) => members(catalog, collection, given, path),
-        _ => Err(path.fail(Code::BadUserInput, "The line is not a JSON object.")),
+        record => members(catalog, collection, record, path),
     }
 }
 
 /// As [`create`], for a record that exists. Null then also removes the partner that holds a one-to-one reference.
-pub(super) fn update(catalog: &Catalog, collection: &Collection, record: &Value) -> Result<Input, ApiError> {
+pub(super) fn update(catalog: &Catalog, collection: &Collection, record: &Input) -> Result<Input, ApiError> {
     let mut input = create(catalog, collection, record, &InputPath::Root(&[]))?;
 
     let is_cleared = |field: &&Field| {
         let is_written = matches!(field.kind, FieldKind::OneToOne { .. }) && !field.is_by_value();
-        is_written && record.get(&field.name).is_some_and(names_none)
+        is_written && record.field(&field.name).is_some_and(names_none)
     };
     if let Input::Object(fields) = &mut input {
         fields.extend(collection.fields.iter().filter(is_cleared).map(|field| (field.name.clone(), Input::Null)));
@@ -70,11 +76,12 @@ pub(super) fn update(catalog: &Catalog, collection: &Collection, record: &Value)
 pub(super) fn with_cleared_members<'r>(
     catalog: &Catalog,
     collection: &Collection,
-    record: &'r Value,
+    record: &'r Input,
     document: Document<'_>,
-) -> Cow<'r, Value> {
+) -> Cow<'r, Input> {
     let mut cleared = Cow::Borrowed(record);
-    for name in record.as_object().into_iter().flat_map(Map::keys).filter(|name| name.contains('.')) {
+    let Input::Object(members) = record else { return cleared };
+    for (name, _) in members.iter().filter(|(name, _)| name.contains('.')) {
         clear_member(catalog, &collection.fields, &|field| document.field(field), name, cleared.to_mut());
     }
     cleared
@@ -85,11 +92,11 @@ fn clear_member<'d>(
     fields: &[Field],
     stored: &dyn Fn(FieldId) -> ValueRef<'d>,
     path: &str,
-    given: &mut Value,
+    given: &mut Input,
 ) {
-    let Value::Object(given) = given else { return };
+    let Input::Object(given) = given else { return };
     let Some((name, rest)) = path.split_once('.') else {
-        given.entry(path).or_insert(Value::Null);
+        member_or(given, path, || Input::Null);
         return;
     };
 
@@ -97,7 +104,7 @@ fn clear_member<'d>(
     let FieldKind::Embedded(id) = field.kind else { return };
     let ValueRef::Record(record) = stored(field.id) else { return };
     let embedded = catalog.embedded(id).expect("a catalog resolves its own types");
-    let inner = given.entry(name).or_insert_with(|| Value::Object(Map::new()));
+    let inner = member_or(given, name, || Input::Object(Vec::new()));
     clear_member(catalog, &embedded.fields, &|member| record.field(member), rest, inner);
 }
 
@@ -109,23 +116,27 @@ fn is_member_path(catalog: &Catalog, fields: &[Field], path: &str) -> bool {
     field.list.is_none() && catalog.embedded(id).is_some_and(|inner| is_member_path(catalog, &inner.fields, rest))
 }
 
-/// As [`create`], for an object.
+/// As [`create`], for a line that has nothing of an account.
 pub(super) fn members(
     catalog: &Catalog,
     collection: &Collection,
-    members: &Map<String, Value>,
+    record: &Input,
     path: &InputPath<'_>,
 ) -> Result<Input, ApiError> {
+    let Input::Object(members) = record else {
+        return Err(path.fail(Code::BadUserInput, "The line is not a JSON object."));
+    };
+
     let mut fields = Vec::with_capacity(members.len());
     for (name, value) in members {
         let path = path.name(name);
         let value = match collection.field_named(name) {
             None if name == "id" => match value {
-                Value::Null => continue,
+                Input::Null => continue,
                 value => Input::String(id(collection, value).ok_or_else(|| no_id(collection, value, &path))?),
             },
             None if name == spelling::MEMBER => continue,
-            None if value.is_null() && is_member_path(catalog, &collection.fields, name) => continue,
+            None if *value == Input::Null && is_member_path(catalog, &collection.fields, name) => continue,
             None => return Err(unknown(&collection.name, &collection.fields, name, &path)),
             // The writer looks it up. The record that has its values here may have another id.
             Some(field) if field.is_by_value() => continue,
@@ -140,7 +151,7 @@ pub(super) fn members(
         fields.push((name.clone(), value));
     }
     let mut input = Input::Object(fields);
-    if let Some(texts) = members.get(spelling::MEMBER) {
+    if let Some(texts) = record.field(spelling::MEMBER) {
         sql_texts::add(&mut input, texts, path)?;
     }
     Ok(input)
@@ -150,21 +161,21 @@ pub(super) fn members(
 pub(super) fn of_field(
     catalog: &Catalog,
     field: &Field,
-    value: &Value,
+    value: &Input,
     path: &InputPath<'_>,
 ) -> Result<Option<Input>, ApiError> {
     let connect = |target: Input| Input::Object(vec![("connect".to_owned(), target)]);
     Ok(Some(match field.kind {
-        FieldKind::Scalar(_) | FieldKind::Enum(_) => plain(value),
-        FieldKind::Embedded(_) if field.is_file() => plain(value),
+        FieldKind::Scalar(_) | FieldKind::Enum(_) => value.clone(),
+        FieldKind::Embedded(_) if field.is_file() => value.clone(),
         FieldKind::Embedded(id) => {
             let embedded = catalog.embedded(id).expect("a catalog resolves its own types");
-            let one = |value: &Value, path: &InputPath<'_>| match value {
-                Value::Object(members) => within(catalog, &embedded.name, &embedded.fields, members, path),
-                value => Ok(plain(value)),
+            let one = |value: &Input, path: &InputPath<'_>| match value {
+                Input::Object(members) => within(catalog, &embedded.name, &embedded.fields, members, path),
+                value => Ok(value.clone()),
             };
             match value {
-                Value::Array(items) => {
+                Input::List(items) => {
                     let items = items.iter().enumerate().map(|(at, item)| one(item, &path.at(at)));
                     Input::List(items.collect::<Result<_, _>>()?)
                 }
@@ -173,13 +184,13 @@ pub(super) fn of_field(
         }
         FieldKind::ToOne { .. } if names_none(value) => Input::Null,
         FieldKind::OneToOne { .. } if names_none(value) => return Ok(None),
-        _ if value.is_null() => return Ok(None),
+        _ if *value == Input::Null => return Ok(None),
         FieldKind::ToOne { target, .. } | FieldKind::OneToOne { target, .. } => {
             connect(key(catalog, target, value, path)?)
         }
         FieldKind::OneToMany { target, .. } | FieldKind::ManyToMany { target, .. } => {
             let keys = match value {
-                Value::Array(items) => {
+                Input::List(items) => {
                     let items = items.iter().enumerate();
                     items.map(|(at, item)| key(catalog, target, item, &path.at(at))).collect::<Result<_, _>>()?
                 }
@@ -196,7 +207,7 @@ fn within(
     catalog: &Catalog,
     owner: &str,
     fields: &[Field],
-    members: &Map<String, Value>,
+    members: &[(String, Input)],
     path: &InputPath<'_>,
 ) -> Result<Input, ApiError> {
     let mut read = Vec::with_capacity(members.len());
@@ -209,7 +220,7 @@ fn within(
             (FieldKind::ToOne { .. }, value) if names_none(value) => Input::Null,
             (FieldKind::ToOne { target, .. }, value) => {
                 let target = catalog.collection(target).expect("a relation leads to a collection");
-                let value = value.get("id").unwrap_or(value);
+                let value = value.field("id").unwrap_or(value);
                 Input::String(id(target, value).ok_or_else(|| no_id(target, value, &path))?)
             }
             _ => match of_field(catalog, field, value, &path)? {
@@ -223,27 +234,29 @@ fn within(
 }
 
 /// Whether a reference is empty: null, or an all-null key, as in tabular sources.
-pub(super) fn names_none(value: &Value) -> bool {
+pub(super) fn names_none(value: &Input) -> bool {
     match value {
-        Value::Object(members) => !members.is_empty() && members.values().all(names_none),
-        value => value.is_null(),
+        Input::Object(members) => !members.is_empty() && members.iter().all(|(_, member)| names_none(member)),
+        value => *value == Input::Null,
     }
 }
 
 /// The Key input of a related record.
-fn key(catalog: &Catalog, target: CollectionId, value: &Value, path: &InputPath<'_>) -> Result<Input, ApiError> {
+fn key(catalog: &Catalog, target: CollectionId, value: &Input, path: &InputPath<'_>) -> Result<Input, ApiError> {
     let target = catalog.collection(target).expect("a relation leads to a collection");
     let of_id = |id: String| Input::Object(vec![("id".to_owned(), Input::String(id))]);
     match value {
-        Value::Object(members) => match members.get("id").and_then(|value| id(target, value)) {
+        Input::Object(members) => match value.field("id").and_then(|value| id(target, value)) {
             Some(id) if members.len() == 1 => Ok(of_id(id)),
-            _ => Ok(plain(value)),
+            _ => Ok(value.clone()),
         },
-        Value::String(_) | Value::Number(_) => match (id(target, value), natural_key(catalog, target)) {
-            (Some(id), _) => Ok(of_id(id)),
-            (None, Some(field)) => Ok(Input::Object(vec![(field.name.clone(), plain(value))])),
-            (None, None) => Err(no_id(target, value, path)),
-        },
+        Input::String(_) | Input::Int(_) | Input::Number(_) => {
+            match (id(target, value), natural_key(catalog, target)) {
+                (Some(id), _) => Ok(of_id(id)),
+                (None, Some(field)) => Ok(Input::Object(vec![(field.name.clone(), value.clone())])),
+                (None, None) => Err(no_id(target, value, path)),
+            }
+        }
         _ => {
             let example = natural_key(catalog, target).map_or("id", |field| &field.name);
             let message = format!("A relation is written as a key of the other record, as in {{\"{example}\": ...}}.");
@@ -254,14 +267,16 @@ fn key(catalog: &Catalog, target: CollectionId, value: &Value, path: &InputPath<
 
 /// Rewrites an id for this collection. An id from a recreated collection or another server has a different collection
 /// number.
-fn id(collection: &Collection, value: &Value) -> Option<String> {
-    let given = GlobalId::parse(value.as_str()?)?;
+fn id(collection: &Collection, value: &Input) -> Option<String> {
+    let Input::String(text) = value else { return None };
+    let given = GlobalId::parse(text)?;
     Some(GlobalId { collection: collection.id, ..given }.to_string())
 }
 
-fn no_id(collection: &Collection, value: &Value, path: &InputPath<'_>) -> ApiError {
+fn no_id(collection: &Collection, value: &Input, path: &InputPath<'_>) -> ApiError {
     let message = format!(
-        "{value} is not an id of {}: the server makes ids. Keep the number of another database in a field of your own, with @unique.",
+        "{} is not an id of {}: the server makes ids. Keep the number of another database in a field of your own, with @unique.",
+        input_json(value),
         collection.name
     );
     path.fail(Code::BadUserInput, message)
@@ -276,18 +291,4 @@ fn unknown(owner: &str, fields: &[Field], name: &str, path: &InputPath<'_>) -> A
         None => format!("It has {}.", fields.iter().map(|field| field.name.as_str()).collect::<Vec<_>>().join(", ")),
     };
     path.fail(Code::BadUserInput, format!("{owner} has no field {name}. {hint}"))
-}
-
-/// JSON as an input. Numbers keep their digits.
-pub(super) fn plain(value: &Value) -> Input {
-    match value {
-        Value::Null => Input::Null,
-        Value::Bool(value) => Input::Bool(*value),
-        Value::Number(number) => number.as_i64().map_or_else(|| Input::Number(number.to_string()), Input::Int),
-        Value::String(text) => Input::String(text.clone()),
-        Value::Array(items) => Input::List(items.iter().map(plain).collect()),
-        Value::Object(members) => {
-            Input::Object(members.iter().map(|(name, value)| (name.clone(), plain(value))).collect())
-        }
-    }
 }

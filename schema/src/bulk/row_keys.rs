@@ -2,11 +2,13 @@
 //!
 //! Invariant: rows for one record are written in their order, so the last one wins an update, and the first an `IGNORE`.
 
+use super::line::plain;
 use super::row;
 use crate::Input;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index};
 use crate::input_path::InputPath;
 use crate::record_key::key_value;
+use crate::write::violation::input_json;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -18,13 +20,18 @@ pub struct RowKey([u8; 8]);
 
 /// The keys of the rows of one batch that wait. Each has the record that all its rows give, unless they differ.
 #[derive(Default)]
-pub(super) struct WaitingRows<'b>(BTreeMap<RowKey, Option<&'b Value>>);
+pub(super) struct WaitingRows<'b>(BTreeMap<RowKey, Option<&'b Input>>);
 
 impl RowKey {
     /// The keys that a row is matched by. An invalid row has none.
     pub fn all(catalog: &Catalog, collection: &Collection, record: &Value) -> Vec<RowKey> {
+        RowKey::of_line(catalog, collection, &plain(record))
+    }
+
+    fn of_line(catalog: &Catalog, collection: &Collection, record: &Input) -> Vec<RowKey> {
         let Ok(input) = row::create(catalog, collection, record, &InputPath::Root(&[])) else { return Vec::new() };
-        let has_identity = record.as_object().is_some_and(|record| row::has_identity(collection, record));
+        let has_identity =
+            row::is_identified(collection, |name| record.field(name).is_some_and(|value| *value != Input::Null));
         // A one-to-one reference identifies a row only if it has no other key.
         let counts = |index: &&Index| index.unique && index.ready && !(index.relation && has_identity);
         let values = collection.indexes.iter().filter(counts).filter_map(|it| encode(catalog, collection, it, &input));
@@ -42,7 +49,9 @@ impl RowKey {
         let Some(target) = field.relation().and_then(|(target, _)| catalog.collection(target)) else {
             return Vec::new();
         };
-        let Ok(Some(input)) = row::of_field(catalog, field, value, &InputPath::Root(&[])) else { return Vec::new() };
+        let Ok(Some(input)) = row::of_field(catalog, field, &plain(value), &InputPath::Root(&[])) else {
+            return Vec::new();
+        };
         let keys = match input.field("connect") {
             Some(Input::List(keys)) => keys.as_slice(),
             Some(key) => std::slice::from_ref(key),
@@ -76,17 +85,23 @@ pub fn is_exclusive(collection: &Collection, field: &Field) -> bool {
 }
 
 impl<'b> WaitingRows<'b> {
-    pub fn add(&mut self, catalog: &Catalog, collection: &Collection, record: &'b Value) {
-        for key in RowKey::all(catalog, collection, record) {
-            self.0.entry(key).or_insert(Some(record)).take_if(|earlier| *earlier != record);
+    pub fn add(&mut self, catalog: &Catalog, collection: &Collection, record: &'b Input) {
+        for key in RowKey::of_line(catalog, collection, record) {
+            self.0.entry(key).or_insert(Some(record)).take_if(|earlier| !is_same_line(earlier, record));
         }
     }
 
     /// Whether a row must wait for an earlier one. Equal rows have the same result in any order.
-    pub fn hold_back(&self, catalog: &Catalog, collection: &Collection, record: &Value) -> bool {
-        let differs = |key: &RowKey| self.0.get(key).is_some_and(|earlier| *earlier != Some(record));
-        !self.0.is_empty() && RowKey::all(catalog, collection, record).iter().any(differs)
+    pub fn hold_back(&self, catalog: &Catalog, collection: &Collection, record: &Input) -> bool {
+        let differs =
+            |key: &RowKey| self.0.get(key).is_some_and(|earlier| earlier.is_none_or(|it| !is_same_line(it, record)));
+        !self.0.is_empty() && RowKey::of_line(catalog, collection, record).iter().any(differs)
     }
+}
+
+/// The order of members does not count.
+fn is_same_line(one: &Input, other: &Input) -> bool {
+    one == other || input_json(one) == input_json(other)
 }
 
 /// The values of a unique key, if the row gives them all. A reference counts as it is written.

@@ -26,14 +26,16 @@ pub(super) fn of_field(
 ///
 /// # Errors
 /// `BAD_USER_INPUT` unless it is an object of strings.
-pub(super) fn add(input: &mut Input, texts: &Value, path: &InputPath<'_>) -> Result<(), ApiError> {
+pub(super) fn add(input: &mut Input, texts: &Input, path: &InputPath<'_>) -> Result<(), ApiError> {
     let invalid = || {
         let message = format!("{} is an object of strings, as an export writes it.", spelling::MEMBER);
         path.name(spelling::MEMBER).fail(Code::BadUserInput, message)
     };
+    let Input::Object(texts) = texts else { return Err(invalid()) };
+
     let mut spellings = Vec::new();
-    for (names, text) in texts.as_object().ok_or_else(invalid)? {
-        let text = text.as_str().ok_or_else(invalid)?;
+    for (names, text) in texts {
+        let Input::String(text) = text else { return Err(invalid()) };
         let Some(value) = names.split('.').try_fold(&mut *input, step) else { continue };
         if *value == Input::Null && text.trim_ascii() == spelling::JSON_NULL {
             *value = scalar::json_null();

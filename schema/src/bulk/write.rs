@@ -4,7 +4,8 @@
 
 use super::batch::{BulkBatch, BulkRefusal, BulkWritten, OnConflict, Stage};
 use super::compare::Comparison;
-use super::matching::{Found, Row, can_wait, waits};
+use super::line::{Members, member_or, plain};
+use super::matching::{Found, Identity, Row, can_wait, waits};
 use super::row_keys::WaitingRows;
 use super::run::{Place, Places};
 use super::{Bulk, read, references, row, source};
@@ -154,9 +155,10 @@ enum Part {
 impl<'a> BatchImport<'a> {
     async fn run(&mut self) -> Result<(), TransactionError> {
         let batch = self.batch;
+        let identities = Identity::all(self.catalog, self.collection);
         let mut rows = Vec::with_capacity(batch.rows.len());
         for (at, given) in batch.rows.iter().enumerate() {
-            match self.read(at, given) {
+            match self.read(&identities, at, given) {
                 Ok(row) => rows.push(row),
                 Err(failure) => self.refuse(at, &failure, false),
             }
@@ -213,7 +215,7 @@ impl<'a> BatchImport<'a> {
     fn hold_back(&mut self, row: &Row<'_>) -> bool {
         // The rows of a table of links only add to their records, and are not sent again.
         let is_link = row.given.begun && self.batch.stage == Stage::Whole;
-        if is_link || !self.waiting.hold_back(self.catalog, self.collection, &row.given.record) {
+        if is_link || !self.waiting.hold_back(self.catalog, self.collection, &row.given.record.0) {
             return false;
         }
         self.defer(BulkRefusal {
@@ -230,7 +232,7 @@ impl<'a> BatchImport<'a> {
 
     fn defer(&mut self, refusal: BulkRefusal) {
         let batch = self.batch;
-        self.waiting.add(self.catalog, self.collection, &batch.rows[refusal.row].record);
+        self.waiting.add(self.catalog, self.collection, &batch.rows[refusal.row].record.0);
         self.written.waiting.push(refusal);
     }
 
@@ -305,7 +307,7 @@ impl<'a> BatchImport<'a> {
                 }
                 self.resumed.insert(id);
                 let batch = self.batch;
-                self.waiting.add(self.catalog, self.collection, &batch.rows[row.at].record);
+                self.waiting.add(self.catalog, self.collection, &batch.rows[row.at].record.0);
                 self.written.created += 1;
                 Ok(Some(id))
             }
@@ -388,7 +390,7 @@ impl<'a> BatchImport<'a> {
         let Some(cell) = self.cells(Space::Document, vec![at]).await?.into_values().next() else { return Ok(()) };
         let continues = row.given.part > 0;
         let document = Document::trusted(&cell.value);
-        let record = row::with_cleared_members(catalog, collection, &row.given.record, document);
+        let record = row::with_cleared_members(catalog, collection, &row.given.record.0, document);
         let input = row::update(catalog, collection, &record)?;
         let mut comparison = Comparison { view: self.view(), continues };
         let mut differences = comparison.differences(collection, found.id, document, &input).await?;
@@ -414,11 +416,11 @@ impl<'a> BatchImport<'a> {
             return Ok(());
         }
         let mut record = record.into_owned();
-        if let serde_json::Value::Object(members) = &mut record {
+        if let Input::Object(members) = &mut record {
             fill_omitted(catalog, &collection.fields, &|field| document.field(field), members);
             for field in collection.fields.iter().filter(|field| field.updated_at) {
-                let now = || read::value(catalog, field, ValueRef::DateTime(self.now_micros));
-                members.entry(field.name.clone()).or_insert_with(now);
+                let now = || plain(&read::value(catalog, field, ValueRef::DateTime(self.now_micros)));
+                member_or(members, &field.name, now);
             }
         }
         let updated = match row::update(catalog, collection, &record) {
@@ -596,17 +598,16 @@ fn fill_omitted<'d>(
     catalog: &Catalog,
     fields: &[Field],
     stored: &dyn Fn(FieldId) -> ValueRef<'d>,
-    given: &mut serde_json::Map<String, serde_json::Value>,
+    given: &mut Members,
 ) {
     for field in fields.iter().filter(|field| field.list.is_none()) {
         let FieldKind::Embedded(id) = field.kind else { continue };
-        let Some(serde_json::Value::Object(given)) = given.get_mut(&field.name) else { continue };
+        let Some((_, Input::Object(given))) = given.iter_mut().find(|(name, _)| *name == field.name) else { continue };
         let ValueRef::Record(record) = stored(field.id) else { continue };
         let embedded = catalog.embedded(id).expect("a field's type is in the catalog");
         fill_omitted(catalog, &embedded.fields, &|member| record.field(member), given);
         for member in &embedded.fields {
-            let stored = || read::value(catalog, member, record.field(member.id));
-            given.entry(member.name.clone()).or_insert_with(stored);
+            member_or(given, &member.name, || plain(&read::value(catalog, member, record.field(member.id))));
         }
     }
 }

@@ -1,8 +1,8 @@
-//! The order of an import, and the keys of its sources.
+//! The order of an import, the keys of its sources, and the parsing of its lines.
 
 use crate::fixtures::node::{TestNode, deadline, run};
 use vivarium_consensus::Consistency;
-use vivarium_schema::bulk::in_import_order;
+use vivarium_schema::bulk::{Line, in_import_order};
 use vivarium_schema::internals::SourceKeys;
 use vivarium_schema::sdl;
 use vivarium_storage::{CollectionId, DatabaseId};
@@ -30,4 +30,22 @@ fn the_key_is_on_record() {
     });
     let hex: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
     insta::assert_snapshot!(hex, @"080000000100000007d9724df2fdff1f7988fad471491b63ac");
+}
+
+#[test]
+fn a_line_is_parsed_as_its_json_value() {
+    let many_members = Vec::from_iter((0..80).map(|number| format!(r#""m{}": {number}"#, number % 50))).join(", ");
+    let texts = [
+        "[0, -0, -7, 9223372036854775807, 9223372036854775808, -9223372036854775809, 1.5, 1.50, 1e400, 2E-3]",
+        "[340282366920938463463374607431768211455, 3402823669209384634633746074317682114550]",
+        r#"{"a": 1, "b": {"c": [null, true, "\u00e9\n"], "c": {}}, "a": []}"#,
+        &format!("{{{many_members}}}"),
+        "null",
+    ];
+
+    for text in texts {
+        let value: serde_json::Value = serde_json::from_str(text).unwrap();
+        assert_eq!(serde_json::from_str::<Line>(text).unwrap(), Line::from(&value), "{text}");
+        assert_eq!(serde_json::from_value::<Line>(value.clone()).unwrap(), Line::from(&value), "{text}");
+    }
 }

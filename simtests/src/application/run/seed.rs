@@ -66,7 +66,7 @@ async fn write(
             begun: *is_begun,
             part: 0,
             place: None,
-            record: record.fields.clone(),
+            record: (&record.fields).into(),
         }
     };
     let rows = rows.iter().map(row).collect();
