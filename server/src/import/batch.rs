@@ -74,7 +74,7 @@ impl<'c> SourceKeyBuilder<'c> {
     /// Serializes a row and assigns its source keys.
     pub fn sent(&mut self, row: Row, place: u64) -> BatchRow {
         let is_known = has_identity(self.collection, &row.record);
-        let record = Value::Object(row.record).to_string();
+        let record = serde_json::to_string(&row.record).expect("a record is JSON");
         let source = (!is_known).then(|| {
             let short = u64::from_le_bytes(row.content[..8].try_into().expect("eight bytes of sixteen"));
             let nth = self.seen.entry(short).or_default();

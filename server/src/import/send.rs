@@ -168,14 +168,20 @@ impl Sender<'_> {
         }
         body.push_str(",\"rows\":[");
         for (at, row) in rows.iter().enumerate() {
-            let comma = if at > 0 { "," } else { "" };
-            let known = row.source.as_ref().map(|known| serde_json::to_string(known).expect("texts have a JSON form"));
-            let known = known.as_deref().map_or("", |known| known.trim_matches(['{', '}']));
-            let source = if known.is_empty() { String::new() } else { format!("{known},") };
-            let part = if row.part > 0 { format!("\"part\":{},", row.part) } else { String::new() };
-            let place = if self.run.is_some() { format!("\"place\":{},", row.place) } else { String::new() };
-            write!(body, "{comma}{{{source}{part}{place}\"begun\":{},\"record\":{}}}", row.begun, row.record)
-                .expect("a string takes everything");
+            body.push_str(if at > 0 { ",{" } else { "{" });
+            if let Some(known) = &row.source {
+                body.push_str(serde_json::to_string(known).expect("texts have a JSON form").trim_matches(['{', '}']));
+                body.push(',');
+            }
+            if row.part > 0 {
+                write!(body, "\"part\":{},", row.part).expect("a string takes everything");
+            }
+            if self.run.is_some() {
+                write!(body, "\"place\":{},", row.place).expect("a string takes everything");
+            }
+            body.push_str(if row.begun { "\"begun\":true,\"record\":" } else { "\"record\":" });
+            body.push_str(&row.record);
+            body.push('}');
         }
         body.push_str("]}");
         body

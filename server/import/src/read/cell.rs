@@ -129,6 +129,10 @@ impl CellType {
             CellType::Text { .. } | CellType::Trimmed | CellType::Key => Value::String(text.to_owned()),
             CellType::Bytes { .. } => Value::String(as_base64(text)?),
             CellType::Integer | CellType::Number => {
+                // Plain digits mean the same in every notation. An integer has no negative zero.
+                if let Some(whole) = text.parse::<i64>().ok().filter(|whole| *whole != 0 || text == "0") {
+                    return Ok(whole.into());
+                }
                 let digits = number(text, notation.decimal);
                 let is_whole = |digits: &str| digits.parse::<f64>().is_ok_and(|number| number.fract() == 0.0);
                 let digits = digits.map_err(|input_error| match self {
