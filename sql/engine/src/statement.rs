@@ -54,6 +54,11 @@ impl Query {
     pub fn narrow(&mut self, is_needed: impl Fn(usize) -> bool) {
         self.plan.narrow(is_needed);
     }
+
+    /// Whether it only filters the rows of one table, and so returns none of them twice.
+    pub fn reads_one_table(&self) -> bool {
+        self.plan.reads_one_table()
+    }
 }
 
 /// A bound expression.

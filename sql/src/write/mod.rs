@@ -107,11 +107,11 @@ impl Write {
         let expressions = assigned.into_iter().flat_map(Assignments::expressions).chain(returned.unwrap_or_default());
         let mut read = BTreeSet::from_iter(expressions.flat_map(Expression::positions));
         read.extend(assigned.into_iter().flat_map(Assignments::columns));
+        let is_used = |at: &usize| read.contains(at) || referenced.contains(&table.columns[*at].sql.name);
         query.narrow(|at| {
             // References and embedded values are written as a whole.
-            let is_alone = matches!(&table.columns[at].start, Start::Field(path) if path.len() == 1)
-                && table.foreign_key(at).is_none();
-            !is_alone || read.contains(&at) || referenced.contains(&table.columns[at].sql.name)
+            let is_whole_field = matches!(&table.columns[at].start, Start::Field(path) if path.len() == 1);
+            !is_whole_field || is_used(&at) || table.foreign_key(at).is_some_and(|key| key.columns.iter().any(is_used))
         });
         Ok(())
     }
@@ -260,10 +260,13 @@ impl Target<'_> {
 /// The rows that a statement matches. If a join repeats a row, the first occurrence is used.
 fn matching(table: &Table, execution: &Execution, query: &Query) -> Result<Vec<Row>> {
     let key = table.id_column.map_or(0..table.columns.len(), |id| id..id + 1);
-    let (mut seen, mut memory, mut rows) = (BTreeSet::new(), Memory::new(execution.memory()), Vec::new());
+    let may_repeat = !query.reads_one_table();
+    let mut seen = BTreeSet::new();
+    let mut memory = Memory::new(execution.memory());
+    let mut rows = Vec::new();
     for row in execution.rows(query)? {
         let row = row?;
-        if seen.insert(row[key.clone()].to_vec()) {
+        if !may_repeat || seen.insert(row[key.clone()].to_vec()) {
             memory.add(&row)?;
             rows.push(row);
         }

@@ -47,10 +47,11 @@ impl WriteStatement {
     /// Binds a statement for which [`is_write`] holds.
     pub fn bind(statement: &Statement, schema: &Schema, binder: &mut Binder<'_>) -> Result<WriteStatement> {
         let Statement::Query(query) = statement else {
-            let mut write = Write::bind(statement, schema, binder)?;
-            write.narrow(schema)?;
-            let main = Part::Write(Box::new(write));
+            let mut main = Part::Write(Box::new(Write::bind(statement, schema, binder)?));
             check_exposure(&[], &main, schema, binder)?;
+            if let Part::Write(write) = &mut main {
+                write.narrow(schema)?;
+            }
             return Ok(WriteStatement { parts: vec![(main, None)] });
         };
         let mut inner = Vec::new();

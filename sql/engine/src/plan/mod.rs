@@ -7,6 +7,7 @@ mod condition;
 mod expr;
 mod joins;
 mod lineage;
+mod narrow;
 mod order;
 mod part;
 mod point;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::{Expr, Node, Plan, Slots, condition::cannot_fail, equated};
+use super::{Expr, Node, Plan, condition::cannot_fail, equated};
 use crate::{Row, Table, Value};
 
 #[derive(Clone, Debug)]
@@ -28,17 +28,6 @@ impl Plan {
     /// Returns a point plan in place of a `Project`, if it has one.
     pub fn or_point(self) -> Plan {
         Point::of(&self).map_or(self, |point| Node::Point(Arc::new(point)).plan())
-    }
-
-    /// Makes a point plan leave null the outputs that are not needed.
-    pub fn narrow(&mut self, is_needed: impl Fn(usize) -> bool) {
-        let Node::Point(point) = &**self else { return };
-        let outputs = point.outputs.iter().enumerate().filter(|(at, _)| is_needed(*at)).map(|(_, output)| output);
-        let read: Slots = outputs.chain(point.conditions.iter()).flat_map(Expr::slots).collect();
-        let places = point.columns.iter().copied().zip(point.slots.iter().copied());
-        let (columns, slots) = places.filter(|(_, slot)| read.contains(slot)).unzip();
-        let narrow = Point { columns, slots, ..Point::clone(point) };
-        *self = Node::Point(Arc::new(narrow)).plan();
     }
 }
 

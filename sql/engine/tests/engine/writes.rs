@@ -2,7 +2,7 @@
 
 use sqlparser::ast::{Expr, Statement};
 use vivarium_sql_engine::{
-    Binder, Column, DataSource, Execution, Filter, Relation, Result, Row, Type, Value, is_default, parse,
+    Binder, Column, DataSource, Execution, Filter, Query, Relation, Result, Row, Type, Value, is_default, parse,
 };
 
 use crate::memory::{Memory, Pushdown, TABLES, query};
@@ -61,6 +61,7 @@ fn an_update_finds_its_rows_and_computes_over_them() {
     let returning = binder.returning(update.returning.as_ref().unwrap(), &scope).unwrap();
     assert!(is_default(&update.assignments[1].value));
     assert_eq!(binder.parameters(), [Type::Int8, Type::Int4]);
+    assert!(!matching.reads_one_table());
 
     let execution = Execution::new(memory.clone(), vec![11.into(), 100.into()]);
     let rows: Vec<Row> = execution.rows(&matching).unwrap().map(Result::unwrap).collect();
@@ -113,4 +114,24 @@ fn options_that_the_parser_lacks_are_read() {
         assert_eq!(parse(written).unwrap(), parse(meant).unwrap());
     }
     assert!(parse("BEGIN; CREATE TABLE t (a int UNIQUE DEFERRABLE)").unwrap()[1].to_string().contains("DEFERRABLE"));
+}
+
+#[test]
+fn a_narrowed_write_scans_only_the_columns_of_its_condition_and_those_that_it_needs() {
+    let memory = Memory::new(TABLES, Pushdown::Ignored);
+    let Statement::Update(update) = parse("UPDATE orders SET total = 0 WHERE customer_id < 3").unwrap().remove(0)
+    else {
+        panic!()
+    };
+    let (mut matching, _) = Binder::new(&*memory, &[]).matching(&update.table, &[], update.selection.as_ref()).unwrap();
+    let rows = |matching: &Query| -> Vec<Row> {
+        let rows = Execution::new(memory.clone(), Vec::new()).rows(matching).unwrap();
+        rows.map(|row| row.unwrap()[3..4].to_vec()).collect()
+    };
+    let totals = rows(&matching);
+
+    matching.narrow(|at| at == 3);
+    assert!(!totals.is_empty() && matching.reads_one_table());
+    assert_eq!(rows(&matching), totals);
+    assert_eq!(memory.scans.lock().unwrap().pop().unwrap().1.columns, [1, 3]);
 }
