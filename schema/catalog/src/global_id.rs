@@ -32,6 +32,13 @@ impl GlobalId {
         out.extend_from_slice(&text);
     }
 
+    /// The text form, in one allocation.
+    pub fn text(&self) -> String {
+        let mut text = Vec::with_capacity(CHARACTERS);
+        self.write(&mut text);
+        String::from_utf8(text).expect("base64 is ASCII")
+    }
+
     /// Parses the text form; `None` for anything that [`GlobalId::write`] did not write.
     pub fn parse(text: &str) -> Option<GlobalId> {
         if text.len() != CHARACTERS {
@@ -51,9 +58,7 @@ impl GlobalId {
 
 impl std::fmt::Display for GlobalId {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let mut text = Vec::with_capacity(CHARACTERS);
-        self.write(&mut text);
-        f.write_str(&String::from_utf8_lossy(&text))
+        f.write_str(&self.text())
     }
 }
 

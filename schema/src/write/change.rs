@@ -216,8 +216,7 @@ impl<'m> ResolvedTargets<'m> {
         for (id, target) in &self.connect_targets {
             working_set.load_documents(target.collection, [*id]).await?;
             if !working_set.exists(target.collection, *id) {
-                let failure =
-                    violation::not_found(working_set.collection(target.collection), violation::input_json(&target.key));
+                let failure = violation::not_found(working_set.collection(target.collection), target.key_json());
                 return Err(InputPath::Root(&target.path).blame(failure).into());
             }
         }
@@ -344,7 +343,7 @@ async fn change_related(
     let named = wanted.update.iter().map(|(other, key, _)| (*other, *key));
     for (other, key) in named.chain(wanted.delete.iter().copied()) {
         if !is_related(working_set, side, id, other).await? && !mutant("nested-write-reaches-unrelated") {
-            let failure = violation::unrelated(collection, field, target, Some(violation::input_json(&key.key)));
+            let failure = violation::unrelated(collection, field, target, Some(key.key_json()));
             working_set.deferred.refuse(InputPath::Root(&key.path).blame(failure));
             unrelated.insert(other);
         }

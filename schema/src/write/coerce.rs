@@ -5,7 +5,7 @@
 use super::file::GivenFile;
 use super::relation::{self, Action, One, Related};
 use super::upsert::Upsert;
-use super::{Origin, hidden};
+use super::{Origin, hidden, violation};
 use crate::access::Arguments;
 use crate::catalog::{Catalog, Collection, Default, Embedded, Field, FieldKind, Scalar, TypeId};
 use crate::enum_value::enum_value;
@@ -15,7 +15,8 @@ use crate::input_path::InputPath;
 use crate::record_key::{self, RecordKey};
 
 use crate::suggest::did_you_mean;
-use crate::{ApiError, Code, ErrorKind, Input, PathItem, TransactionError, scalar, spelling};
+use crate::{ApiError, Code, ErrorKind, GlobalId, Input, PathItem, TransactionError, scalar, spelling};
+use std::fmt::{self, Display};
 use vivarium_storage::meter::{self, Exceeded, Meter};
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, FieldId, Value};
@@ -104,9 +105,21 @@ pub(super) struct Target {
     pub(super) record: RecordKey,
     /// It is the schema's default, so the caller need not be able to read it.
     pub(super) is_default: bool,
-    /// The key as it was given, for the error.
-    pub(super) key: Input,
+    /// The key as it was given, for the error. `None` for an id, which has only one spelling.
+    key: Option<Input>,
     pub(super) path: Vec<PathItem>,
+}
+
+impl Target {
+    /// The key as it was given.
+    pub(super) fn key_json(&self) -> serde_json::Value {
+        match &self.record {
+            RecordKey::Id(id) => {
+                serde_json::json!({ "id": GlobalId { collection: self.collection, document: *id }.text() })
+            }
+            _ => self.key.as_ref().map_or_default(violation::input_json),
+        }
+    }
 }
 
 /// A reference by id inside an embedded value.
@@ -158,7 +171,8 @@ impl<'a> Coercer<'a> {
         without: Option<FieldId>,
     ) -> Result<Draft, ApiError> {
         let without = without.and_then(|field| collection.field(field));
-        let type_name = without.map_or_else(|| collection.create_type(), |field| collection.create_without_type(field));
+        let type_name =
+            lazily(|| without.map_or_else(|| collection.create_type(), |field| collection.create_without_type(field)));
         let given = fields_of(&type_name, input, path)?;
         let known = |name: &str| {
             name == "id"
@@ -170,7 +184,7 @@ impl<'a> Coercer<'a> {
         let mut errors = ApiErrorCollector::default();
         let names = || collection.fields.iter().map(|field| field.name.as_str());
         errors.take(refuse_unknown(&type_name, given, known, names, path));
-        let mut draft = Draft::default();
+        let mut draft = Draft { values: Vec::with_capacity(given.len()), ..Draft::default() };
         if let Some(id) = input.field("id").filter(|id| **id != Input::Null) {
             let path = path.name("id");
             let id = record_key::global_id(collection, id, &path).map_err(|failure| failure.of_field("id"));
@@ -197,11 +211,12 @@ impl<'a> Coercer<'a> {
         input: &Input,
         path: &InputPath<'_>,
     ) -> Result<Draft, ApiError> {
-        let given = fields_of(&collection.update_type(), input, path)?;
+        let type_name = lazily(|| collection.update_type());
+        let given = fields_of(&type_name, input, path)?;
         let mut errors = ApiErrorCollector::default();
         let names = || collection.fields.iter().map(|field| field.name.as_str());
         let known = |name: &str| collection.field_named(name).is_some() || name == spelling::MEMBER;
-        errors.take(refuse_unknown(&collection.update_type(), given, known, names, path));
+        errors.take(refuse_unknown(&type_name, given, known, names, path));
         let mut draft = Draft::default();
         for field in &collection.fields {
             let path = path.name(&field.name);
@@ -445,11 +460,12 @@ impl<'a> Coercer<'a> {
         path: &InputPath<'_>,
         references: &mut Vec<Reference>,
     ) -> Result<Value, ApiError> {
-        let given = fields_of(&embedded.input_type(), input, path)?;
+        let type_name = lazily(|| embedded.input_type());
+        let given = fields_of(&type_name, input, path)?;
         let mut errors = ApiErrorCollector::default();
         let names = || embedded.fields.iter().map(|field| field.name.as_str());
         let known = |name: &str| embedded.field_named(name).is_some();
-        errors.take(refuse_unknown(&embedded.input_type(), given, known, names, path));
+        errors.take(refuse_unknown(&type_name, given, known, names, path));
         meter::charge(embedded.fields.len() * MEMBER_STEPS);
         // Not one for each member: a long list of `{}` would multiply them.
         let mut record = Vec::with_capacity(given.len() + embedded.fields.iter().filter(|it| is_filled(it)).count());
@@ -493,7 +509,8 @@ impl<'a> Coercer<'a> {
     pub(super) fn target(&self, target: CollectionId, key: &Input, path: &InputPath<'_>) -> Result<Target, ApiError> {
         let collection = self.catalog.collection(target).expect("a relation leads to a collection");
         let record = RecordKey::read(self.catalog, self.database, collection, key, path)?;
-        Ok(Target { collection: target, record, is_default: false, key: key.clone(), path: path.items() })
+        let key = (!matches!(record, RecordKey::Id(_))).then(|| key.clone());
+        Ok(Target { collection: target, record, is_default: false, key, path: path.items() })
     }
 }
 
@@ -532,8 +549,13 @@ fn has_null(input: &Input) -> bool {
     }
 }
 
+/// A name that is built only if a message shows it.
+fn lazily(name: impl Fn() -> String) -> impl Display {
+    fmt::from_fn(move |f| f.write_str(&name()))
+}
+
 pub(super) fn fields_of<'i>(
-    type_name: &str,
+    type_name: &(impl Display + ?Sized),
     input: &'i Input,
     path: &InputPath<'_>,
 ) -> Result<&'i [(String, Input)], ApiError> {
@@ -548,7 +570,7 @@ pub(super) fn fields_of<'i>(
 
 /// Rejects unknown input fields. `names` are the candidates for suggestions.
 pub(super) fn refuse_unknown<'n, N: Iterator<Item = &'n str>>(
-    type_name: &str,
+    type_name: &(impl Display + ?Sized),
     given: &[(String, Input)],
     known: impl Fn(&str) -> bool,
     names: impl Fn() -> N,

@@ -110,10 +110,9 @@ pub(super) fn create<'f>(
         // A write to other records invalidates the revisions that were prepared in advance.
         let mut moved = false;
         for (group, (input, place)) in groups.into_iter().zip(data) {
-            let all: Vec<PendingRecord<'_, '_>> = list.by_ref().take(group.all.len()).collect();
             let root = group.root - group.all.start;
             if let Some(conflict) = conflict
-                && let Some(there) = conflict.existing_record(working_set, &all[root]).await?
+                && let Some(there) = conflict.existing_record(working_set, &list.as_slice()[root]).await?
             {
                 sometimes("a record that is to be created is there");
                 if conflict.resolve(working_set, (collection, there), group.draft, (input, place)).await?
@@ -123,11 +122,12 @@ pub(super) fn create<'f>(
                     moved = true;
                 }
                 created.ids.push(there);
+                list.by_ref().take(group.all.len()).for_each(drop);
                 continue;
             }
-            created.ids.push(all[root].id);
+            created.ids.push(list.as_slice()[root].id);
             created.affected += 1;
-            for pending in all {
+            for pending in list.by_ref().take(group.all.len()) {
                 moved |= write(working_set, pending, moved).await? == change::ChangeEffect::Records;
             }
         }
@@ -489,7 +489,7 @@ fn revise<'c>(
     draft: &Draft,
     path: &InputPath<'_>,
 ) -> Result<Revision<'c>, TransactionError> {
-    let mut fields = DocumentBuilder::new();
+    let mut fields = DocumentBuilder::with_capacity(draft.values.len() + draft.connects.len());
     for (field, value) in &draft.values {
         fields.set(*field, value.clone());
     }

@@ -7,7 +7,7 @@ use crate::TransactionError;
 use crate::catalog::{Collection, Index};
 use crate::record_key::RecordKey;
 use crate::view::View;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{Cell, CollectionId, Document, DocumentId, FieldId};
 
@@ -30,27 +30,28 @@ pub(super) fn load_connected<'f>(
     drafts: Vec<(&'f Collection, &'f Draft)>,
 ) -> BoxFuture<'f, Result<(), TransactionError>> {
     Box::pin(async move {
-        let mut wanted: BTreeMap<(CollectionId, Vec<FieldId>), BTreeSet<DocumentId>> = BTreeMap::new();
+        let mut wanted: BTreeMap<(CollectionId, &[FieldId]), Vec<DocumentId>> = BTreeMap::new();
         for (holder, draft) in drafts {
             // SQL changes only links in this way. It has looked up the keys of their ends itself.
             for target in draft.changes.iter().flat_map(|change| change.action.targets()) {
                 if let RecordKey::Id(id) = target.record {
-                    wanted.entry((target.collection, Vec::new())).or_default().insert(id);
+                    wanted.entry((target.collection, &[])).or_default().push(id);
                 }
             }
             for (field, target) in &draft.connects {
                 if let (Some(field), RecordKey::Id(id)) = (holder.field(*field), &target.record) {
-                    let key = field.referenced_key(working_set.catalog).to_vec();
-                    wanted.entry((target.collection, key)).or_default().insert(*id);
+                    let key = field.referenced_key(working_set.catalog);
+                    wanted.entry((target.collection, key)).or_default().push(*id);
                 }
             }
         }
-        for ((collection, key), ids) in wanted {
+        for ((collection, key), mut ids) in wanted {
             if !working_set.view.shows_as_stored(collection).await? {
                 continue;
             }
-            let ids = Vec::from_iter(ids);
-            let cells = referenced_documents(&mut working_set.view, (collection, &key), &ids).await?;
+            ids.sort_unstable();
+            ids.dedup();
+            let cells = referenced_documents(&mut working_set.view, (collection, key), &ids).await?;
             ids.into_iter().zip(cells).for_each(|(id, cell)| working_set.cache_referenced((collection, id), cell));
         }
         Ok(())

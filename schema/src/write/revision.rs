@@ -472,7 +472,11 @@ impl<'a> WorkingSet<'a> {
 
 /// True where two documents hold the same value at the root of a path.
 fn same(before: Document<'_>, after: Document<'_>, path: &[FieldId]) -> bool {
-    path.first().is_none_or(|field| before.field(*field).to_value() == after.field(*field).to_value())
+    path.first().is_none_or(|field| {
+        // Equal values may differ in their bytes, as 1.0 and 1.00 do.
+        before.table().encoded(*field) == after.table().encoded(*field)
+            || before.field(*field).to_value() == after.field(*field).to_value()
+    })
 }
 
 /// Translates storage's size and depth errors for the client.

@@ -266,8 +266,7 @@ impl<'a> WorkingSet<'a> {
         match self.find(target) {
             Some(id) => Ok(id),
             None => {
-                let failure = InputPath::Root(&target.path)
-                    .blame(violation::not_found(collection, violation::input_json(&target.key)));
+                let failure = InputPath::Root(&target.path).blame(violation::not_found(collection, target.key_json()));
                 let stored =
                     self.resolve(target).map(|document| crate::GlobalId { collection: collection.id, document });
                 let failure = self.view.explain_reference(failure, stored);

@@ -31,7 +31,7 @@ impl Column {
         match (&self.content, stored) {
             (_, ValueRef::Null) => Ok(Value::Null),
             (Content::Id(collection), ValueRef::Uuid(document)) => {
-                Ok(GlobalId { collection: *collection, document }.to_string().into())
+                Ok(GlobalId { collection: *collection, document }.text().into())
             }
             (Content::Id(_), _) => Err(self.mistyped()),
             (Content::Value(field), stored) => {

@@ -41,8 +41,11 @@ impl Referenced {
 }
 
 /// A row's values for the columns of a foreign key; `None` if all are omitted or null.
-pub(super) fn key_of(foreign_key: &ForeignKey, cells: &Cells) -> Option<Row> {
-    let key: Row = foreign_key.columns.iter().map(|at| cells[*at].clone().unwrap_or_default()).collect();
+pub(super) fn key_of<'c>(foreign_key: &ForeignKey, cells: &'c Cells) -> Option<Cow<'c, [Value]>> {
+    let key: Cow<'c, [Value]> = match foreign_key.columns[..] {
+        [at] => Cow::Borrowed(cells[at].as_slice()),
+        _ => foreign_key.columns.iter().map(|at| cells[*at].clone().unwrap_or_default()).collect(),
+    };
     key.iter().any(|value| !value.is_null()).then_some(key)
 }
 
@@ -64,8 +67,8 @@ impl Target<'_> {
                 known.clear();
             }
             let keys = rows.iter().filter_map(|cells| key_of(foreign_key, cells));
-            let unknown = keys.filter(|key| !key.iter().any(Value::is_null) && !known.contains_key(key));
-            let found = self.look_up(foreign_key, unknown.collect())?;
+            let unknown = keys.filter(|key| !key.iter().any(Value::is_null) && !known.contains_key(&key[..]));
+            let found = self.look_up(foreign_key, unknown.map(Cow::into_owned).collect())?;
             known.extend(found);
         }
         Ok(())
@@ -82,7 +85,7 @@ impl Target<'_> {
 
     /// An input of the collection's Create type.
     pub fn create_input(&self, cells: &Cells, referenced: &Referenced) -> Result<Input> {
-        let mut members = self.members(self.fields(), &[], &self.leaves(cells, referenced)?, None)?;
+        let mut members = self.members(self.fields(), &[], &mut self.leaves(cells, referenced)?, None)?;
         if let Some(id @ Value::Text(text)) = self.table.id_column.and_then(|at| cells[at].as_ref()) {
             if document_id(self.table.collection, id).is_none() {
                 let error = Error::new(
@@ -108,12 +111,12 @@ impl Target<'_> {
         let after: Vec<&Value> =
             cells.iter().zip(before).map(|(cell, before)| cell.as_ref().unwrap_or(before)).collect();
         let change = Change { before, after: &after };
-        let members = self.members(self.fields(), &[], &self.leaves(cells, referenced)?, Some(change))?;
-        let is_merged = |(name, input): &(String, Input)| {
+        let mut data = self.members(self.fields(), &[], &mut self.leaves(cells, referenced)?, Some(change))?;
+        let is_merged = |(name, input): &mut (String, Input)| {
             let has_parts = |field: &Field| field.name == *name && is_embedded(field) && !field.is_file();
             *input != Input::Null && self.fields().iter().any(has_parts)
         };
-        let (merge, mut data): (Members, Members) = members.into_iter().partition(is_merged);
+        let merge = Members::from_iter(data.extract_if(.., is_merged));
         data.extend(self.spellings(cells, Some(&Input::Null)));
         let merge = (!merge.is_empty()).then_some(Cow::Owned(Input::Object(merge)));
         Ok(Edit { merge, ..Edit::of(Input::Object(data)) })
@@ -299,18 +302,19 @@ impl Target<'_> {
         Ok(leaves)
     }
 
-    /// The members that a row sets in the record, or in the embedded value at `outer`. An insert has no `change`.
+    /// Takes the members that a row sets in the record, or in the embedded value at `outer`, out of `leaves`. An insert has
+    /// no `change`.
     fn members(
         &self,
         fields: &[Field],
         outer: &[FieldId],
-        leaves: &Leaves<'_>,
+        leaves: &mut Leaves<'_>,
         change: Option<Change<'_>>,
     ) -> Result<Members> {
         let after = change.map(|change| change.after);
         // The update may create this value, and the writer would then fill in the defaults of an insert.
         let may_be_new = !outer.is_empty() && change.is_some_and(|change| self.shows_nothing(outer, change.before));
-        let mut members = Members::new();
+        let mut members = Members::with_capacity(leaves.len().min(fields.len()));
         let mut path = outer.to_vec();
         for field in fields {
             path.truncate(outer.len());
@@ -318,17 +322,18 @@ impl Target<'_> {
             let input = match field.kind {
                 FieldKind::Embedded(id) if is_embedded(field) => {
                     let embedded = self.source.schema.catalog.embedded(id).expect("a catalog resolves its own types");
-                    let inner = self.members(&embedded.fields, &path, leaves, change)?;
                     let is_given = leaves.keys().any(|leaf| leaf.starts_with(&path));
+                    let is_void = self.is_void(field, &path, leaves, after);
+                    let inner = self.members(&embedded.fields, &path, leaves, change)?;
                     let is_needed =
                         (after.is_none() || may_be_new) && field.required && field.default.is_none() && !field.hidden;
-                    match self.is_void(field, &path, leaves, after) {
+                    match is_void {
                         _ if !is_given && !is_needed => None,
                         true => Some(Input::Null),
                         false => Some(Input::Object(inner)),
                     }
                 }
-                _ => leaves.get(&path[..]).cloned(),
+                _ => leaves.remove(&path[..]),
             };
             if input.is_none() && may_be_new && self.stays_null(field, &path) {
                 members.push((field.name.clone(), Input::Null));
@@ -409,7 +414,7 @@ pub(super) fn object(name: &str, value: Input) -> Input {
 }
 
 fn id_input(collection: CollectionId, document: DocumentId) -> Input {
-    Input::String(GlobalId { collection, document }.to_string())
+    Input::String(GlobalId { collection, document }.text())
 }
 
 /// Whether a member can have a value that no column shows.

@@ -26,6 +26,16 @@ pub(super) fn fields(record: &[(FieldId, Value)], depth: usize, out: &mut Vec<u8
     Ok(u16::try_from(count).expect("the highest field id is never assigned"))
 }
 
+/// The most that [`push`] appends for a scalar. A container may need more.
+pub(super) fn estimated_bytes(value: &Value) -> usize {
+    1 + match value {
+        Value::String(text) => text.len(),
+        Value::Bytes(bytes) => bytes.len(),
+        Value::Uuid(_) | Value::Decimal(_) => 16,
+        _ => 8,
+    }
+}
+
 pub(super) fn push(value: &Value, depth: usize, out: &mut Vec<u8>) -> Result<()> {
     match value {
         Value::Null => out.push(TAG_NULL),

@@ -158,6 +158,10 @@ impl DocumentBuilder {
     pub fn new() -> DocumentBuilder {
         DocumentBuilder::default()
     }
+    /// An empty document with room for so many fields.
+    pub fn with_capacity(fields: usize) -> DocumentBuilder {
+        DocumentBuilder { fields: Vec::with_capacity(fields) }
+    }
     /// Starts from the fields of an existing document.
     pub fn from_document(document: Document<'_>) -> DocumentBuilder {
         DocumentBuilder { fields: document.iter().map(|(field, value)| (field, value.to_value())).collect() }
@@ -185,7 +189,9 @@ impl DocumentBuilder {
     /// [`Error::DocumentTooLong`] past [`DOCUMENT_BYTES_MAX`], [`Error::ValueTooDeep`] past [`DEPTH_MAX`]. Both are
     /// input errors.
     pub fn finish(self, schema: u32, created: Option<Version>) -> Result<Vec<u8>> {
-        let mut out = Vec::with_capacity(HEADER_BYTES + 16 * self.fields.len() + CHECKSUM_BYTES);
+        let estimate = self.fields.iter().map(|(_, value)| encode::ROW_BYTES + encode::estimated_bytes(value));
+        let mut out =
+            Vec::with_capacity(HEADER_BYTES + estimate.sum::<usize>().min(DOCUMENT_BYTES_MAX) + CHECKSUM_BYTES);
         out.extend_from_slice(&[FORMAT, 0, 0, 0]);
         out.extend_from_slice(&schema.to_le_bytes());
         out.extend_from_slice(&created.map_or(0, |created| created.0).to_le_bytes());

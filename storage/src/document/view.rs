@@ -167,7 +167,7 @@ fn take_length_prefixed<'a>(bytes: &mut &'a [u8]) -> &'a [u8] {
 }
 
 /// The value of a field before it is decoded.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EncodedValue<'a>(pub(super) &'a [u8]);
 
 impl<'a> EncodedValue<'a> {

@@ -246,7 +246,11 @@ impl Collection {
     }
     /// The unique index that a field of `CustomerKey` names.
     pub fn key_named(&self, catalog: &Catalog, name: &str) -> Option<&Index> {
-        self.keys().find(|index| self.key_field(catalog, index) == name)
+        self.keys().find(|index| match &index.elements[..] {
+            // The usual key has the name of its field.
+            [element] if element.path.len() == 1 => self.field(element.path[0]).is_some_and(|field| field.name == name),
+            _ => self.key_field(catalog, index) == name,
+        })
     }
     /// `email`, or `tenant_customerNo` for a compound key: a unique index's field in `CustomerKey`.
     pub fn key_field(&self, catalog: &Catalog, index: &Index) -> String {
