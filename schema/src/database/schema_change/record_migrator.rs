@@ -9,7 +9,7 @@ use crate::catalog::{Catalog, Collection, Conversion, Index};
 use crate::login::normalize_login;
 use crate::migrate::{DocumentMigrator, LostValues, Migration, Violation, record_name};
 use crate::view::{KeyReader, View};
-use crate::write::entries::{self, Entries};
+use crate::write::entries::{self, Entries, Entry};
 use crate::write::sequence_key;
 use crate::{ApiError, Code, GlobalId, TransactionError, blind_keys, compute};
 use std::collections::{BTreeMap, BTreeSet};
@@ -107,7 +107,9 @@ pub(super) struct Migrated {
 #[derive(Default)]
 struct WriteBatch {
     documents: Vec<(Key, Vec<u8>)>,
-    puts: BTreeMap<Key, Put>,
+    /// The entries of indexes that are not unique.
+    plain_puts: Vec<Entry>,
+    unique_puts: BTreeMap<Key, Put>,
     /// With the owning record, for unique entries.
     deletes: BTreeMap<Key, Option<DocumentId>>,
     /// The size of the documents and of the entries' keys.
@@ -117,8 +119,8 @@ struct WriteBatch {
 struct Put {
     value: Vec<u8>,
     id: DocumentId,
-    /// The index name, for unique entries.
-    unique: Option<String>,
+    /// The name of its index.
+    index: String,
 }
 
 impl<'a> RecordMigrator<'a> {
@@ -404,8 +406,7 @@ impl<'a> RecordMigrator<'a> {
         document: Option<Vec<u8>>,
         changes: &mut WriteBatch,
     ) -> Result<bool, InvalidDocument> {
-        let view = |cell: &'_ Option<Cell>| cell.clone();
-        let (before, after) = (view(&record.before), view(&record.after));
+        let Record { before, after, .. } = record;
         let migrated = document.as_deref().or(after.as_ref().map(|cell| &*cell.value)).map(Document::trusted);
         let mut writes = document.is_some();
         let mut bytes = document.as_ref().map_or(0, Vec::len);
@@ -430,7 +431,7 @@ impl<'a> RecordMigrator<'a> {
             if is_new && index.relation && mutant("converted-reference-lacks-inverse") {
                 continue;
             }
-            let held = if is_new { &before } else { &after };
+            let held = if is_new { before } else { after };
             let held = held.as_ref().map(|cell| Document::trusted(&cell.value));
             let of = |document: Option<Document<'_>>| -> Result<Entries, InvalidDocument> {
                 let Some(document) = document else { return Ok(Entries::NONE) };
@@ -451,10 +452,13 @@ impl<'a> RecordMigrator<'a> {
             writes |= is_new && added.len() > 0;
             for (key, value) in added {
                 count(&key)?;
-                let put = Put { value, id: record.id, unique: index.unique.then(|| index.name.clone()) };
-                if let Some(other) = changes.puts.insert(key, put)
+                if !index.unique {
+                    changes.plain_puts.push((key, value));
+                    continue;
+                }
+                let put = Put { value, id: record.id, index: index.name.clone() };
+                if let Some(other) = changes.unique_puts.insert(key, put)
                     && other.id != record.id
-                    && index.unique
                 {
                     return Err(duplicate_key(collection, index.name.as_str(), record.id, other.id));
                 }
@@ -484,7 +488,7 @@ type UniqueOwners = BTreeMap<Key, DocumentId>;
 
 impl WriteBatch {
     async fn unique_owners(&self, transaction: &mut Transaction) -> Result<UniqueOwners, InvalidDocument> {
-        let unique = self.puts.iter().filter(|(_, put)| put.unique.is_some()).map(|(key, _)| key);
+        let unique = self.unique_puts.keys();
         let held = self.deletes.iter().filter(|(_, holder)| holder.is_some()).map(|(key, _)| key);
         let keys: BTreeSet<&Key> = unique.chain(held).collect();
         let keys: Vec<Key> = keys.into_iter().cloned().collect();
@@ -503,10 +507,10 @@ impl WriteBatch {
         &'c self,
         unique_owners: &'c UniqueOwners,
     ) -> impl Iterator<Item = (&'c str, DocumentId, DocumentId)> {
-        self.puts.iter().filter_map(|(key, put)| {
-            let (name, holder) = (put.unique.as_deref()?, *unique_owners.get(key)?);
+        self.unique_puts.iter().filter_map(|(key, put)| {
+            let holder = *unique_owners.get(key)?;
             let kept = holder != put.id && self.deletes.get(key) != Some(&Some(holder));
-            kept.then_some((name, put.id, holder))
+            kept.then_some((put.index.as_str(), put.id, holder))
         })
     }
 
@@ -517,12 +521,13 @@ impl WriteBatch {
         for (key, holder) in self.deletes {
             // Never delete a unique entry that another record owns.
             let is_own = holder.is_none_or(|holder| unique_owners.get(&key) == Some(&holder));
-            if is_own && !self.puts.contains_key(&key) {
+            if is_own {
                 transaction.delete(Space::Index, key);
             }
         }
-        for (key, put) in self.puts {
-            transaction.put(Space::Index, key, put.value);
+        // These replace the deletions of the same keys.
+        for (key, value) in self.unique_puts.into_iter().map(|(key, put)| (key, put.value)).chain(self.plain_puts) {
+            transaction.put(Space::Index, key, value);
         }
     }
 }
