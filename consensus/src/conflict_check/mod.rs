@@ -38,6 +38,7 @@ pub(crate) use leader_locks::{Acquisition, Granted, LeaderLocks, LockRequest, Te
 pub(crate) use lock_table::{HolderId, LockClaim, Tenure};
 pub use lock_table::{LOCKED_ROWS_MAX, LockMode, RowLockCounts};
 pub use read_set::ReadSet;
+pub(crate) use read_set::{SPACES, space_index};
 pub(crate) use retry_queue::{AccessMode, ContendedRange, Contender, RetryQueues};
 pub use window::CONFLICT_WINDOW_BYTES_MAX;
 pub(crate) use window::{Conflict, ConflictWindow, FieldUpdate, SharedWindow, WindowLimit};

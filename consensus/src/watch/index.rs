@@ -4,7 +4,7 @@
 
 use super::WrittenKey;
 use super::signal::Signal;
-use crate::conflict_check::ReadSet;
+use crate::conflict_check::{ReadSet, SPACES, space_index};
 use iset::IntervalMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -35,6 +35,8 @@ pub(super) struct WatchIndex {
     registrations: BTreeMap<WatchId, Registration>,
     keys: BTreeSet<(u64, WatchId)>,
     ranges: IntervalMap<Point, BTreeSet<WatchId>>,
+    /// How many watches have read each space. A node without subscribers watches no records.
+    readers: [usize; SPACES],
     next_id: u64,
 }
 
@@ -43,6 +45,7 @@ impl WatchIndex {
     pub fn insert(&mut self, reads: ReadSet, since: Version, signal: Arc<Signal>) -> WatchId {
         let id = WatchId(self.next_id);
         self.next_id += 1;
+        read_spaces(&reads).for_each(|space| self.readers[space] += 1);
         self.keys.extend(hashes(&reads).map(|hash| (hash, id)));
         for interval in intervals(&reads).filter(|_| !mutant("ranges-not-watched")) {
             self.ranges.entry(interval).or_default().insert(id);
@@ -53,6 +56,7 @@ impl WatchIndex {
 
     pub fn remove(&mut self, id: WatchId) -> Option<Registration> {
         let registration = self.registrations.remove(&id)?;
+        read_spaces(&registration.reads).for_each(|space| self.readers[space] -= 1);
         for hash in hashes(&registration.reads) {
             self.keys.remove(&(hash, id));
         }
@@ -67,10 +71,7 @@ impl WatchIndex {
 
     /// Fires the watches that read a key before it was written, and adds them to `fired`, for the caller to wake.
     pub fn fire_matches(&self, written: &[WrittenKey], fired: &mut Vec<Arc<Signal>>) {
-        if self.registrations.is_empty() {
-            return;
-        }
-        for write in written {
+        for write in written.iter().filter(|write| self.readers[space_index(write.space)] > 0) {
             let hash = hash(write.space, &write.key);
             let by_key = self.keys.range((hash, WatchId(0))..).take_while(|(other, _)| *other == hash);
             let by_range = self.ranges.values_overlap(point(write.space, &write.key)).flatten();
@@ -100,6 +101,11 @@ impl WatchIndex {
     pub fn count_waiting(&self) -> usize {
         self.registrations.values().filter(|registration| !registration.signal.has_fired()).count()
     }
+}
+
+fn read_spaces(reads: &ReadSet) -> impl Iterator<Item = usize> {
+    let read = reads.by_space().filter(|(_, reads)| !reads.keys().is_empty() || !reads.ranges().is_empty());
+    read.map(|(space, _)| space_index(space))
 }
 
 fn hashes(reads: &ReadSet) -> impl Iterator<Item = u64> {
