@@ -20,7 +20,7 @@ const CODES: u64 = 16;
 /// Boundary values for size encodings.
 const SIZES: [i64; 7] = [i32::MIN as i64, -256, -1, 0, 1, 255, i32::MAX as i64];
 /// The steps with which the client that declares begins, and those of each other client.
-const OPENING_STEPS: [u64; 2] = [6, 4];
+const OPENING_STEPS: [u64; 2] = [8, 4];
 /// The values of the enum.
 pub const MOODS: [&str; 2] = ["CALM", "WILD"];
 /// Hours of a day.
@@ -300,10 +300,10 @@ pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Task {
     }
 }
 
-/// Renames a field and back, widens the types, stores values that only those hold, and narrows some again. Drawn steps
-/// rarely come in this order.
+/// Renames a field and back, widens the types, stores values that only those hold, and narrows some again. Then adds a
+/// default and reads it. Drawn steps rarely come in this order.
 fn opening_of_declarer(number: u64, rng: &mut Rng) -> Task {
-    use Feature::{Back, Joined, Listed, Renamed, Timed, Worded};
+    use Feature::{Back, Extra, Joined, Listed, Renamed, Timed, Worded};
     let declare = |toggles, accepted| Task::Declare(Declaration { number, toggles, accepted });
     let plain = ThingInput { size: Some(0), ..ThingInput::default() };
     match number {
@@ -314,10 +314,14 @@ fn opening_of_declarer(number: u64, rng: &mut Rng) -> Task {
             Task::Create { name: "wide".into(), said }
         }
         5 => Task::Create { name: "beside".into(), said: ThingInput { back: Some("wide".into()), ..plain } },
-        _ => {
+        6 => {
             let narrowed = [Listed, Worded, Timed, Joined].into_iter().filter(|_| rng.chance(1, 2)).collect();
             declare(narrowed, rng.chance(1, 3))
         }
+        // Alone, since a marker adds a default only if nothing else needs a backfill.
+        7 => declare(vec![Extra], false),
+        // Before the next backfill stores the default in the records, which would hide a missing marker.
+        _ => Task::List { least: 0, renamed: None, extra: true, worth: true, rate: true, several: None },
     }
 }
 
