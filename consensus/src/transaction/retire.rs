@@ -7,7 +7,7 @@ use super::Transaction;
 use crate::Result;
 use vivarium_storage::Space;
 use vivarium_storage::engine::{KeyPrefix, Scan};
-use vivarium_storage::runtime::{BoxFuture, buggify_setting, sometimes};
+use vivarium_storage::runtime::{BoxFuture, buggify_setting, mutant, sometimes};
 
 /// Up to this many rows are written one by one. That takes a few milliseconds, and leaves no marker in the store.
 pub const UNMARKED_ROWS_MAX: usize = 1_000;
@@ -42,6 +42,8 @@ impl Transaction {
         sometimes("a prefix is retired");
 
         let own = self.writes.within(prefix.space, &prefix.range()).filter(|(_, value)| value.is_some());
+        // A planted bug: the rows that this transaction has written so far survive.
+        let own = own.filter(|_| !mutant("retirement-keeps-earlier-writes"));
         for key in Vec::from_iter(own.map(|(key, _)| key.clone())) {
             self.delete(prefix.space, key);
         }

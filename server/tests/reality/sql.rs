@@ -11,7 +11,7 @@ use super::wire::Client;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
-use vivarium_simtests::workload::ledger::{self, Approach, ERA_NUMBERS, Extra, Visit};
+use vivarium_simtests::workload::ledger::{self, Approach, Delivery, ERA_NUMBERS, Extra, Visit};
 use vivarium_simtests::workload::task::{ENTRIES, Part, Task, reads_first};
 use vivarium_simtests::workload::{Action, Reply};
 
@@ -84,6 +84,7 @@ fn attempt(endpoint: &Endpoint, action: &Action, key: Option<&str>, patience: Du
             session.watch(visit, &mut Session::open(endpoint, patience)?)?
         }
         Action::Ledger(ledger::Task::Visit(visit)) => session.visit(visit)?,
+        Action::Ledger(ledger::Task::Deliver(delivery)) => session.deliver(delivery)?,
         _ => unreachable!("{action:?} is no block"),
     };
     Ok(Reply { data, errors: Vec::new(), version: None })
@@ -249,6 +250,22 @@ impl Session {
         pause(Duration::from_millis(visit.pause_ms));
         let later = other.count(visit.slot, "")?;
         self.run("COMMIT").map(|_| json!({ "locked": locked, "later": later }))
+    }
+
+    fn deliver(&mut self, &Delivery { stamp, code, truncates, pause_ms }: &Delivery) -> Result<Value, Failure> {
+        self.run("BEGIN")?;
+        if truncates {
+            self.run("TRUNCATE parcels")?;
+        }
+        let replaced: u64 = self.run(&format!("SELECT stamp FROM parcels WHERE code = {code}"))?.parse().unwrap_or(0);
+        self.run(&format!(
+            "INSERT INTO parcels (code, stamp) VALUES ({code}, {stamp}) ON CONFLICT (code) DO UPDATE SET stamp = {stamp}"
+        ))?;
+        self.run(&format!(
+            "INSERT INTO deliveries (stamp, code, truncates, replaced) VALUES ({stamp}, {code}, {truncates}, {replaced})"
+        ))?;
+        pause(Duration::from_millis(pause_ms));
+        self.run("COMMIT").map(|_| json!({}))
     }
 
     /// Commits two turns under a lock. A holder that is evicted loses its session, and so gives no answer.

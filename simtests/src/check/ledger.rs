@@ -1,6 +1,7 @@
 //! The checker of the workload `ledger`. In every read, holders of a lock took their turns one after the other, numbers
 //! belong to the era that their block saw, references lead to their payers, and all invoices fit the schema. Visits
-//! have seen the counts of the moment of their commit, and no slot has changed while it was locked.
+//! have seen the counts of the moment of their commit, and no slot has changed while it was locked. The parcels are
+//! those of the deliveries since the last truncation.
 
 use super::Violation;
 use crate::history::{Call, End, History};
@@ -33,7 +34,13 @@ pub fn check(history: &History) -> Result<(), Violation> {
             Task::Visit(_) if !data["locked"].is_null() && data["locked"] != data["later"] => {
                 Err(("changed-while-locked", format!("{task:?} was answered {data}")))
             }
-            Task::Bill { .. } | Task::Lock { .. } | Task::Visit(_) => Ok(()),
+            Task::Deliver(_) if data["survivors"].as_u64().is_some_and(|count| count > 0) => {
+                Err(("survived-truncation", format!("{task:?} was answered {data}")))
+            }
+            Task::Deliver(_) if data["before"] != data["after"] => {
+                Err(("snapshot-changed", format!("{task:?} was answered {data}")))
+            }
+            Task::Bill { .. } | Task::Lock { .. } | Task::Visit(_) | Task::Deliver(_) => Ok(()),
         };
         checked.map_err(|(class, detail)| Violation::new("ledger", class, detail).about([call]))?;
     }
@@ -108,7 +115,7 @@ fn check_read(history: &History, read: &Call, data: &Value) -> Result<(), Findin
             return Err(("not-atomic", format!("{task:?} was answered {data}, and a later read says otherwise")));
         }
     }
-    let visits = nodes("slotVisits")?;
+    let (visits, deliveries) = (nodes("slotVisits")?, nodes("deliveries")?);
     for (call, task, data) in answered(history) {
         let is_earlier = call.ended.is_some_and(|ended| ended.order < read.begun.order);
         if let Task::Visit(visit) = task
@@ -118,8 +125,16 @@ fn check_read(history: &History, read: &Call, data: &Value) -> Result<(), Findin
         {
             return Err(("lost-visit", format!("{task:?} was committed, and a later read lacks it")));
         }
+        if let Task::Deliver(delivery) = task
+            && is_earlier
+            && !deliveries.iter().any(|each| each["stamp"] == delivery.stamp)
+        {
+            return Err(("lost-delivery", format!("{task:?} was committed, and a later read lacks it")));
+        }
     }
     check_visits(visits, nodes("slots")?)?;
+    check_deliveries(deliveries, nodes("parcels")?)?;
+    check_deliveries(deliveries, nodes("indexedParcels")?)?;
     check_turns(nodes("turns")?)
 }
 
@@ -145,6 +160,30 @@ fn check_visits(visits: &[Value], slots: &[Value]) -> Result<(), Finding> {
     let visited = BTreeSet::from_iter(counts.keys().map(|(slot, _)| slot));
     if stored != counts || slots.len() != visited.len() {
         return Err(("wrong-slots", format!("the visits have counted {counts:?}, but the slots are {slots:?}")));
+    }
+    Ok(())
+}
+
+/// In the order of their commits, the deliveries explain each other and the parcels. They are never truncated themselves.
+fn check_deliveries(deliveries: &[Value], parcels: &[Value]) -> Result<(), Finding> {
+    let code_and_stamp = |record: &Value| (integer(&record["code"]), integer(&record["stamp"]));
+    let mut deliveries: Vec<&Value> = deliveries.iter().collect();
+    deliveries.sort_by_key(|delivery| integer(&delivery["_meta"]["version"]));
+    let mut stamps: BTreeMap<Option<i64>, Option<i64>> = BTreeMap::new();
+    for delivery in deliveries {
+        if delivery["truncates"] == true {
+            stamps.clear();
+        }
+        let (code, stamp) = code_and_stamp(delivery);
+        let replaced = stamps.insert(code, stamp).flatten().unwrap_or(0);
+        if delivery["replaced"] != replaced {
+            return Err(("stale-delivery", format!("{delivery} should have replaced {replaced}")));
+        }
+    }
+
+    let stored = BTreeMap::from_iter(parcels.iter().map(code_and_stamp));
+    if stored != stamps || parcels.len() != stamps.len() {
+        return Err(("wrong-parcels", format!("the deliveries have left {stamps:?}, but the parcels are {parcels:?}")));
     }
     Ok(())
 }
@@ -205,6 +244,23 @@ mod tests {
             [None, Some("stale-visit"), Some("wrong-slots")]
         );
         assert_eq!([class("likes", 0, 1), class("likes", 1, 1)], [None, Some("stale-visit")]);
+    }
+
+    #[test]
+    fn a_truncation_deletes_exactly_the_older_parcels() {
+        let class = |replaced: u64, parcels: &[(u64, u64)]| {
+            let deliveries = [
+                json!({ "stamp": 3, "code": 0, "truncates": false, "replaced": replaced, "_meta": { "version": 3 } }),
+                json!({ "stamp": 1, "code": 0, "truncates": false, "replaced": 0, "_meta": { "version": 1 } }),
+                json!({ "stamp": 2, "code": 1, "truncates": true, "replaced": 0, "_meta": { "version": 2 } }),
+            ];
+            let parcels = Vec::from_iter(parcels.iter().map(|(code, stamp)| json!({ "code": code, "stamp": stamp })));
+            check_deliveries(&deliveries, &parcels).err().map(|(class, _)| class)
+        };
+        assert_eq!(class(0, &[(0, 3), (1, 2)]), None);
+        assert_eq!(class(1, &[(0, 3), (1, 2)]), Some("stale-delivery"));
+        assert_eq!(class(0, &[(0, 1), (0, 3), (1, 2)]), Some("wrong-parcels"));
+        assert_eq!(class(0, &[(0, 3)]), Some("wrong-parcels"));
     }
 
     #[test]

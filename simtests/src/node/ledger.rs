@@ -32,6 +32,7 @@ pub(super) async fn run(database: &Database, task: Task, client: &oneshot::Sende
             take_turns(database, lock, Duration::from_millis(pause_ms), deadline).await
         }
         Task::Visit(visit) => Box::pin(super::visits::run(database, visit, client, deadline)).await,
+        Task::Deliver(delivery) => Box::pin(super::deliveries::run(database, delivery, client, deadline)).await,
         Task::Read => unreachable!("it is a GraphQL operation"),
     };
     result.map_or_else(failed, |data| Reply { data, errors: Vec::new(), version: None })

@@ -5,6 +5,7 @@
 
 mod access;
 mod backup;
+mod deliveries;
 mod encryption;
 mod handle;
 mod interactive;

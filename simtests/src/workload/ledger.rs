@@ -1,4 +1,5 @@
-//! The workload `ledger`: blocks with advisory locks, row locks, deferred references, restarts of a sequence and DDL.
+//! The workload `ledger`: blocks with advisory locks, row locks, deferred references, restarts of a sequence, DDL and
+//! truncation.
 //!
 //! Each block leaves records that say what it has seen, so a repeated one needs no special handling.
 
@@ -13,15 +14,22 @@ pub const ERA_NUMBERS: i64 = 1_000_000;
 const PAYERS: u64 = 12;
 const LOCKS: u64 = 2;
 const SLOTS: u64 = 3;
+const CODES: u64 = 4;
 /// Each client begins with so many locks. Later, a block that stays open nearly always conflicts with a migration.
 const OPENING_STEPS: u64 = 4;
 /// So many visits follow them, so that the clients meet at the slots.
 const OPENING_VISITS: u64 = 4;
+/// So many deliveries follow those, so that truncations meet writers.
+const OPENING_DELIVERIES: u64 = 3;
 /// A page holds all that a run creates.
 const READ: &str = "query { \
     invoices(first: 1000) { totalCount nodes { stamp amount total dueTotal number era payerName payer { name } } } \
     slots { totalCount nodes { number count likes } } \
     slotVisits(first: 1000) { totalCount nodes { stamp slot count other seen countedField seenField _meta { version } } } \
+    parcels(first: 100) { totalCount nodes { code stamp } } \
+    indexedParcels: parcels(where: { stamp: { gt: 0 } }, orderBy: [{ stamp: ASC }], first: 100) \
+    { totalCount nodes { code stamp } } \
+    deliveries(first: 1000) { totalCount nodes { stamp code truncates replaced _meta { version } } } \
     turns(first: 1000) { totalCount nodes { lock holder isShared _meta { version } } } }";
 
 /// One step.
@@ -49,8 +57,26 @@ pub enum Task {
     },
     /// One block with row locks.
     Visit(Visit),
-    /// Reads all invoices, slots, visits and turns.
+    /// One block that writes a parcel, and may truncate the parcels first.
+    Deliver(Delivery),
+    /// Reads all invoices, slots, visits, parcels, deliveries and turns.
     Read,
+}
+
+/// A block that gives its stamp to the parcel with a code, or creates that, and records the stamp that it replaced, or 0.
+///
+/// In simulation, `data` has the stamps that one older snapshot showed `before` and `after` the commit, and the number of
+/// truncated parcels that are `survivors`: a newer snapshot finds them by their ids.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Delivery {
+    /// Identifies the step.
+    pub stamp: u64,
+    /// The unique code of its parcel.
+    pub code: u64,
+    /// It truncates the parcels first.
+    pub truncates: bool,
+    /// How long it stays open after its writes.
+    pub pause_ms: u64,
 }
 
 /// A block that reads a counter of one slot, adds one to a counter of another, and records both. `data` has `visited`.
@@ -150,6 +176,10 @@ pub(super) fn draw(stamp: u64, number: u64, rng: &mut Rng) -> Task {
     }
     if number <= OPENING_STEPS + OPENING_VISITS || rng.chance(1, 6) {
         return Task::Visit(draw_visit(stamp, rng));
+    }
+    if number <= OPENING_STEPS + OPENING_VISITS + OPENING_DELIVERIES || rng.chance(1, 8) {
+        let (code, truncates, pause_ms) = (rng.below(CODES), rng.chance(1, 3), rng.spread(1, 128));
+        return Task::Deliver(Delivery { stamp, code, truncates, pause_ms });
     }
     let with = match rng.below(24) {
         0 | 1 => return Task::Read,
