@@ -6,7 +6,7 @@
 use crate::engine::{Engine, settle};
 use crate::heap::Heap;
 use crate::module::Loaded;
-use crate::{Host, Module, Thrown, lock};
+use crate::{Host, Module, Thrown, lock, numbers};
 use rquickjs::convert::List;
 use rquickjs::function::IntoArgs;
 use rquickjs::runtime::UserDataGuard;
@@ -136,13 +136,13 @@ impl Instance {
     pub fn start(&mut self, export: &str, argument: &str) -> Step {
         self.step(|context| {
             let function = kept(context).loaded.exports.get::<_, Function<'_>>(export);
-            call_prelude(context, "start", (function?, argument))
+            call_prelude(context, "start", (function?, argument, numbers::has_inexact(argument)))
         })
     }
 
     /// Continues after [`Step::Ask`], with `{ data }` or `{ errors }`. `{ abort }` fails the call with that message.
     pub fn resume(&mut self, answer: &str) -> Step {
-        self.step(|context| call_prelude(context, "resume", (answer,)))
+        self.step(|context| call_prelude(context, "resume", (answer, numbers::has_inexact(answer))))
     }
 
     fn step(&mut self, enter: impl for<'js> FnOnce(&Ctx<'js>) -> rquickjs::Result<()>) -> Step {

@@ -10,6 +10,7 @@ mod globals;
 mod heap;
 mod instance;
 mod module;
+mod numbers;
 mod reserve;
 #[cfg(test)]
 mod tests;

@@ -9,7 +9,12 @@ use rquickjs::{Ctx, Function, Object, Value};
 use std::sync::Arc;
 
 pub(crate) const PRELUDE_NAME: &str = "<prelude>";
-const PRELUDE: &str = concat!(include_str!("prelude.js"), include_str!("providers.js"), include_str!("action.js"));
+const PRELUDE: &str = concat!(
+    include_str!("prelude.js"),
+    include_str!("providers.js"),
+    include_str!("action.js"),
+    include_str!("numbers.js")
+);
 
 /// A compiled module. Cheap to clone.
 #[derive(Clone)]

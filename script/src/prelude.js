@@ -50,8 +50,8 @@ export function connect(answer) {
   host = answer;
 }
 
-/** @param {(argument: unknown, tx: unknown) => unknown} run @param {string} argument */
-export function start(run, argument) {
+/** @param {(argument: unknown, tx: unknown) => unknown} run @param {string} argument @param {boolean} hasInexact */
+export function start(run, argument, hasInexact) {
   isCalled = true;
   generator = undefined;
   queue = [];
@@ -59,9 +59,11 @@ export function start(run, argument) {
   outcome = undefined;
   owed.clear();
   sequel = undefined;
+  received = undefined;
   // EACH_RECORD in lib.rs.
-  if (argument.startsWith("each")) finish((records) => migrate(run, /** @type {unknown[]} */ (records)), parse(argument.slice(4)));
-  else finish(run, parse(argument));
+  const isEach = argument.startsWith("each");
+  const value = parse(isEach ? argument.slice(4) : argument, hasInexact ? noteDigits : undefined);
+  finish(isEach ? (records) => migrate(run, /** @type {unknown[]} */ (records)) : run, value);
 }
 
 /** @param {(argument: unknown, tx: unknown) => unknown} run @param {unknown[]} records */
@@ -79,9 +81,9 @@ async function migrate(run, records) {
   }
 }
 
-/** @param {string} text */
-export function resume(text) {
-  const answer = parse(text);
+/** @param {string} text @param {boolean} hasInexact */
+export function resume(text, hasInexact) {
+  const answer = parse(text, hasInexact ? noteDigits : undefined);
   const operation = /** @type {Operation} */ (answer.number ? started.get(answer.number) : queue.shift());
   const { error, resolve, reject } = operation;
   sequel = owed.delete(operation) ? undefined : { before: outcome, issued: [] };
@@ -149,7 +151,7 @@ function checked(key, value) {
   else if (value instanceof Promise) what = "a promise, which must be awaited,";
   else if (value instanceof Map || value instanceof Set) what = "a Map or a Set";
   else if (tag === "Headers" || tag === "URLSearchParams" || tag === "ArrayBuffer") what = `an instance of ${tag}`;
-  else return value;
+  else return received && typeof value === "number" ? withDigits(this, key, value) : value;
   throw new TypeError(`${what} has no JSON form${key ? ` (at "${key}")` : ""}`);
 }
 

@@ -108,6 +108,27 @@ fn values_without_a_json_form_are_refused() {
 }
 
 #[test]
+fn a_number_that_code_passes_on_keeps_its_digits() {
+    let copied = |data: &str, result: &str| {
+        last(&format!("const data = await tx.run('a'); return {result};"), &[&format!(r#"{{"data":{data}}}"#)])
+    };
+    let all = r#"{"a":"\"","n":-9007199254740993,"d":0.12345678901234567890123,"one":1.00000000000000000001,"x":2.5}"#;
+    assert_eq!(copied(all, "data"), all);
+    assert_eq!(
+        copied(all, "[data.n, data.d, 1, typeof data.n]"),
+        r#"[-9007199254740993,0.12345678901234567890123,1,"number"]"#
+    );
+    assert_eq!(copied(r#"{"n":9007199254740993}"#, "Object.assign(data, { n: 7 })"), r#"{"n":7}"#);
+
+    let neighbors = "[9007199254740992,9007199254740993]";
+    assert_eq!(copied(neighbors, "data"), neighbors);
+    assert!(
+        copied(neighbors, "data[1]").contains("cannot tell the numbers 9007199254740992 and 9007199254740993 apart")
+    );
+    assert!(!numbers::has_inexact(r#"["\"9007199254740993",9007199254740991,0.30000000000000004,1.50,1e-7,true]"#));
+}
+
+#[test]
 fn the_clock_is_the_hosts_and_the_zone_is_utc() {
     let body = "const now = new Date();
         return [now, Date.now() === +now, now.getHours(), String(now), new Date(2020, 1, 3, 4), now instanceof Date,

@@ -36,6 +36,21 @@ fn a_function_gets_a_record_with_its_own_earlier_writes() {
 }
 
 #[test]
+fn a_copy_of_json_has_all_digits_of_its_numbers() {
+    run(async {
+        let notes = "type Note @collection { id: ID! old: JSON new: JSON }";
+        let host = Host::open(notes).await;
+        mutate(&host.main, "createNote(data: { old: { n: 9007199254740993 } })").await;
+
+        let code = "export const Note = ({ id, old }, tx) => tx.admin(`mutation ($id: ID!, $copy: JSON) {
+          updateNote(by: { id: $id }, data: { new: $copy }) { __typename } }`, { id, copy: { ...old } });";
+        commit(notes, notes, code).force(&host.main).await.unwrap();
+        let response = ask(&host.main, "{ notes { nodes { new } } }").await;
+        assert_eq!(response["data"]["notes"]["nodes"][0]["new"].to_string(), r#"{"n":9007199254740993}"#);
+    });
+}
+
+#[test]
 fn a_function_that_changes_a_verified_address_must_say_whether_it_stays_verified() {
     run(async {
         let users = r#"type User @collection @account(login: "email", verified: "verifiedAt")
