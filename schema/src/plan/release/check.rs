@@ -1,6 +1,6 @@
 //! Checks saved operations against a later schema.
 
-use super::constraints::Writes;
+use super::constraints::{Writes, named_fields};
 use super::types::{self, ResultChange, VariableWalk};
 use super::{Release, RoleApi, SavedOperation};
 use crate::Catalog;
@@ -56,7 +56,7 @@ impl<'a> ReleaseChecker<'a> {
         let mut findings = match prepared {
             Ok(prepared) => {
                 let mut findings = compare_results(release, operation, schema, prepared);
-                findings.extend(compare_inputs(release, whole, schema, prepared).into_iter().map(may_fail));
+                findings.extend(compare_fields(release, whole, schema, prepared).into_iter().map(may_fail));
                 findings
             }
             Err(reason) => {
@@ -105,11 +105,11 @@ fn compare_results(
     findings
 }
 
-fn compare_inputs(release: &Release, whole: &Catalog, schema: &Schema, prepared: &PreparedDocument) -> Vec<String> {
+fn compare_fields(release: &Release, whole: &Catalog, schema: &Schema, prepared: &PreparedDocument) -> Vec<String> {
     let walk = VariableWalk::of(&release.types, schema, prepared);
-    let mut changes = Vec::new();
+    let mut changes = release.constraints.replaced(whole, schema, &named_fields(schema, prepared, &walk.fields()));
     if prepared.operation.is_mutation() {
-        changes = release.constraints.tightened(whole, &Writes::of(schema, prepared, &walk.fields()));
+        changes.extend(release.constraints.tightened(whole, &Writes::of(schema, prepared, &walk.fields())));
     }
     changes.extend(walk.changes);
     changes

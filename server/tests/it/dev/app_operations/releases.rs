@@ -123,6 +123,33 @@ fn a_valid_operation_may_fail_for_its_results_its_variables_and_its_callers() {
 }
 
 #[test]
+fn an_operation_may_fail_for_a_new_key_a_tighter_precision_or_a_changed_unit() {
+    let schema = r#"type Item @collection {
+      id: ID! code: String @unique name: String price: Int tax: Decimal
+      weight: Decimal @precision(digits: 6, scale: 2) length: Int @rename(from: "size")
+    }"#;
+    let operations = "graphql('{ items { nodes { price length } } }');
+graphql('{ items(where: { price: { gt: 5 } }) { totalCount } }');
+graphql('mutation ($id: ID!, $data: ItemUpdate!) { updateItem(by: { id: $id }, data: $data) { __typename } }');
+graphql('mutation ($name: String) { createItem(data: { name: $name }) { __typename } }');";
+    let project = released(schema, operations);
+    for (old, new, expected) in [
+        ("name: String", "name: String @unique", "3 MAY_FAIL, 4 MAY_FAIL"),
+        ("@collection", r#"@collection @unique(fields: ["tax", "price"])"#, "3 MAY_FAIL"),
+        ("@collection", r#"@collection @unique(fields: ["code", "name"])"#, ""),
+        ("tax: Decimal", "tax: Decimal @precision(digits: 6, scale: 2)", "3 MAY_FAIL"),
+        ("scale: 2", "scale: 1", "3 MAY_FAIL"),
+        ("scale: 2", "scale: 3", "3 MAY_FAIL"),
+        ("digits: 6, scale: 2", "digits: 7, scale: 3", ""),
+        ("price: Int", r#"price: Int @rename(from: "cents")"#, "1 MAY_FAIL, 2 MAY_FAIL, 3 MAY_FAIL"),
+        (r#"@rename(from: "size")"#, "", ""),
+    ] {
+        let report = report(&project, &edited(schema, old, new), &[]);
+        assert_eq!(verdicts(&report), expected, "{new}: {report}");
+    }
+}
+
+#[test]
 fn what_the_applied_schema_already_breaks_is_no_failure() {
     let project = released(SHOP, SHOP_OPERATIONS);
     let applied = edited(&edited(SHOP, "note: String", ""), "name:", "title:");
