@@ -152,7 +152,7 @@ impl<'c> OnlineRun<'c> {
         index.unique && is_named && !is_kept(self.waypoint) && !is_kept(self.head)
     }
 
-    /// No function runs for a delete. A record that a user deletes during the run would return with the head, as its copy.
+    /// No function gets a deleted record. A record that a user deletes during the run would return with the head, as its copy.
     fn unlinked_copy(&self, source: &Collection) -> Option<String> {
         let declared = waypoint::declarations(&self.head.sdl);
         if declared.iter().any(|(name, it)| *name == source.name || it.source.as_ref() == Some(&source.name)) {

@@ -81,6 +81,38 @@ fn an_interrupted_run_follows_all_writes_and_ends_in_a_copy_or_a_restore_too() {
 }
 
 #[test]
+fn a_count_follows_the_children_that_are_deleted_moved_or_created_during_the_run() {
+    run(async {
+        let before = r#"
+            type Room @collection { id: ID! key: Int! @unique bookings: [Booking!]! @relation(inverse: "room") }
+            type Booking @collection { id: ID! key: Int! @unique room: Room @relation(inverse: "bookings") }"#;
+        let host = Host::open(before).await;
+        let main = &host.main;
+        let room = |key: usize| format!("room: {{ connect: {{ key: {key} }} }}");
+        let booking = |key: usize| format!("{{ key: {key} {} }}", if key < 2 { room(key) } else { String::new() });
+        mutate(main, "createRooms(data: [{ key: 0 }, { key: 1 }, { key: 2 }, { key: 3 }])").await;
+        mutate(main, &format!("createBookings(data: [{}])", String::from_iter((0..BOOKINGS).map(booking)))).await;
+
+        let after = before.replace("bookings: [", "booked: Int bookings: [");
+        let code = "export const Room = async ({ id }, tx) => {
+          const { room } = await tx.admin(`query ($id: ID!) { room(by: { id: $id }) { bookings { totalCount } } }`, { id });
+          await tx.admin(`mutation ($id: ID!, $n: Int) { updateRoom(by: { id: $id }, data: { booked: $n }) { __typename } }`,
+            { id, n: room.bookings.totalCount });
+        };
+        export const Booking = () => {};";
+        let commit = Commit::of(&after, vec![migration("0001-booked", &after, code)]);
+        interrupt(&commit, main).await;
+        assert_eq!(listed(main, "rooms", "booked").await, "1 1 0 0");
+
+        mutate(main, "deleteBooking(by: { key: 0 })").await;
+        mutate(main, &format!("updateBooking(by: {{ key: 1 }}, data: {{ {} }})", room(2))).await;
+        mutate(main, &format!("createBooking(data: {{ key: {BOOKINGS} {} }})", room(3))).await;
+        commit.force(main).await.unwrap();
+        assert_eq!(listed(main, "rooms", "booked").await, "0 0 1 1");
+    });
+}
+
+#[test]
 #[ignore = "make long"]
 fn long_another_schema_change_makes_the_scan_start_again() {
     run(async {
