@@ -52,7 +52,9 @@ impl<'c> OnlineRun<'c> {
         if let Some(field) = self.changed_formula() {
             return Some(deploy_first(&format!("relies on a change to the formula of {field}")));
         }
-        exports.iter().filter_map(|name| self.served.collection_named(name)).find_map(|it| self.unlinked_copy(it))
+        let mut sources = exports.iter().filter_map(|name| self.served.collection_named(name));
+        let unlinked = sources.find_map(|it| self.unlinked_copy(it));
+        unlinked.or_else(|| Object::all(self.served).into_iter().find_map(|object| self.new_restriction(object)))
     }
 
     /// Neither the clients nor the access rules that are deployed know such a value.
@@ -171,6 +173,34 @@ impl<'c> OnlineRun<'c> {
              onDelete: CASCADE in the migration's schema, and set it",
             source.name, copy.name
         ))
+    }
+
+    /// The deployed app does not know an added relation, so it cannot disconnect that before a delete.
+    fn new_restriction(&self, object: Object<'_>) -> Option<String> {
+        let added = &self.served.migrations.run.as_ref()?.additions.objects;
+        let is_deleted_by_app = |it: &Collection| it.operations.delete && !added.contains(&Owner::Collection(it.id));
+
+        object.fields.iter().filter(|field| self.is_added(object, field)).find_map(|field| {
+            let (target, inverse) = field.relation()?;
+            let inverse = inverse.and_then(|id| self.served.collection(target)?.field(id));
+            let (restricted, rules) = match (field.kind, object.owner) {
+                (FieldKind::ToOne { on_delete: OnDelete::Restrict, .. }, _) => (target, "CASCADE or SET_NULL"),
+                // In a two-sided relation `onDelete` governs the field's own records.
+                (FieldKind::ManyToMany { on_delete: OnDelete::Restrict, .. }, Owner::Collection(own)) => {
+                    (if inverse.is_some() { own } else { target }, "SET_NULL")
+                }
+                _ => return None,
+            };
+
+            let is_set = self.names(field) || inverse.is_some_and(|it| self.names(it));
+            (is_set && self.served.cascades_from(restricted, is_deleted_by_app)).then(|| {
+                format!(
+                    "sets {}, whose RESTRICT would make the app's deletes fail. To stay online, give that field \
+                     onDelete: {rules} in the schema of the migration that adds it",
+                    object.coordinate(field)
+                )
+            })
+        })
     }
 
     /// The field in the waypoint and in the head, where they have it.

@@ -86,3 +86,22 @@ fn records_move_online_only_if_a_delete_reaches_their_copies() {
         assert_has(&linked, "Post.source: Removes it again");
     });
 }
+
+#[test]
+fn a_run_stays_online_only_if_its_new_references_let_the_app_delete() {
+    run(async {
+        let notes = "type Note @collection { id: ID! key: Int! @unique }";
+        let head = format!("{notes} type Post @collection {{ id: ID! key: Int! @unique body: String! source: Note }}");
+        let link = CREATE.replace("body:", "source: { connect: { key: 1 } }, body:");
+        let host = Host::open(notes).await;
+        mutate(&host.main, "createNote(data: { key: 1 })").await;
+
+        let open = commit(&head, &head, &link).unaccepted(&host.main).await;
+        assert_has(&open[0], "sets Post.source, whose RESTRICT would make the app's deletes fail. To stay online");
+        assert_has(&plan(&commit(&head, &head, CREATE), &host.main).await, "The app keeps running.");
+
+        let waypoint = head.replace("source: Note", "source: Note @relation(onDelete: CASCADE)");
+        commit(&waypoint, &head, &link).accepting(&host.main, &[]).await.unwrap();
+        assert_eq!(listed(&host.main, "posts", "source { key }").await, "1");
+    });
+}

@@ -72,8 +72,8 @@ const LABELED: Shape = Shape {
 const HEADS: [Shape; 4] = [FIRST, SCHEDULED, IN_CENTS, LABELED];
 const WAYPOINTS: [Shape; 3] = [
     Shape {
-        availability: "user: User! schedule: Schedule",
-        schedule: "user: User! @unique timeZone: String!",
+        availability: "user: User! schedule: Schedule @relation(onDelete: SET_NULL)",
+        schedule: "user: User! @unique @relation(onDelete: CASCADE) timeZone: String!",
         ..FIRST
     },
     Shape { booking: "length: Int! price: Int! cents: Int", ..SCHEDULED },
