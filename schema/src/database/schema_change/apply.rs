@@ -10,6 +10,7 @@ use super::held::HeldCommit;
 use super::migrations::{self, Step};
 use super::module_change::ModuleChange;
 use super::progress::ProgressReport;
+use super::restore_hold;
 use super::runner::{Finished, TRIES_MAX, finish, full_disk, resume};
 use super::stage::{self, Stage};
 use super::transition;
@@ -254,7 +255,10 @@ async fn try_apply(
     if !markable.is_empty() && feature_level::try_require(node, &mut transaction, FeatureLevel::RELEASE_0_6).await? {
         build.marked = markable;
     }
-    let changes = try_on_records(place, &build, &differences, options).await?.unwrap_or(changes);
+    let changes = match try_on_records(place, &build, &differences, options).await {
+        Ok(forced) => forced.unwrap_or(changes),
+        Err(error) => return Err(restore_hold::explain(node, database, error).await),
+    };
     if options.dry_run {
         return Ok(Attempt::Done(Applied { version: last.version, changes, backfilled: 0 }));
     }

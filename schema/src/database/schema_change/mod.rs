@@ -56,6 +56,7 @@ mod owner;
 mod pairs;
 mod progress;
 mod record_migrator;
+mod restore_hold;
 mod resume;
 mod runner;
 mod sealing;

@@ -8,7 +8,7 @@ use super::catalog_store::{self, Build, PendingChange};
 use super::held::HeldCommit;
 use super::progress::ProgressReport;
 use super::record_migrator::RecordMigrator;
-use super::{Error, added_defaults, stage, transition, validate};
+use super::{Error, added_defaults, restore_hold, stage, transition, validate};
 use crate::catalog::{Catalog, Collection, Conversion};
 use crate::commit;
 use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
@@ -121,7 +121,7 @@ pub(super) fn finish<'f>(
                     switch_catalog(node, database, version, 0, &rolled_back(&pending, build)).await?;
                     let applied = if build.is_continuation { "only its first statements were" } else { "nothing was" };
                     let reason = format!("The data does not fit the schema; {applied} applied. {sentence}");
-                    invalid = Some(Error::Refused(reason));
+                    invalid = Some(restore_hold::explain(node, database, Error::Refused(reason)).await);
                 }
                 // A change that waited for room would hold up the drops that make room.
                 Err(BackfillError::Consensus(full @ NodeError::DiskFull { .. }))

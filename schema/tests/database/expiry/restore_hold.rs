@@ -73,6 +73,19 @@ async fn only_an_erasure_deletes_a_held_record() {
 }
 
 #[tokio::test]
+async fn a_schema_that_a_held_record_does_not_fit_is_rejected_with_the_remedy() {
+    let Host { main: db, .. } = &restore_with_an_expired_cart().await;
+    let next = CARTS.replace("ends: DateTime", "ends: DateTime total: Int!");
+    let forced = || ApplyOptions { force: true, ..ApplyOptions::default() };
+    let reason = db.apply_schema(&next, forced()).await.unwrap_err().to_string();
+    assert!(reason.contains("has no total") && reason.contains("run `vivarium jobs resume`"), "{reason}");
+
+    db.resume_jobs(&Session::admin()).await.unwrap();
+    until("the cart is deleted", async || stored(db).await == 0).await;
+    db.apply_schema(&next, forced()).await.unwrap();
+}
+
+#[tokio::test]
 async fn a_new_database_of_a_restored_cluster_has_no_hold() {
     let restored = Host::open(NOTES).await.restored(None).await;
     let shop = restored.create("shop", CARTS).await;
