@@ -48,12 +48,23 @@ function drawLabels(pen, lane, width) {
   }
 }
 
+// The most changes of a verdict that a run records: `VERDICTS_MAX` in `check/invariant.rs`.
+const VERDICTS_MAX = 8;
+
+// A run passes despite the findings that `--allow` accepts.
+function passedHeadline() {
+  if (!application) return 'Everything held';
+  const broken = application.invariants.filter((one) => one.verdicts.length).map((one) => one.name);
+  return broken.length ? `Passed, with allowed violations of ${broken.join(', ')}` : 'Passed: nothing was found that is not allowed';
+}
+
 function drawInvariant(pen, lane, width) {
   const { verdicts, message } = lane.invariant, top = lane.top + 7;
   intervals([[ZERO, true], ...verdicts.map((verdict) => [verdict.at, verdict.holds])], data.ends).forEach((one, place) => {
     const left = Math.max(x(one.from, width), GUTTER), right = Math.min(x(one.to, width), width), [holds] = one.is;
     if (right < left) return;
-    const colour = colours[holds ? 'ok' : 'bad'], words = holds ? 'holds' : place === 1 && message ? `false: ${message}` : 'false';
+    const doubt = place >= VERDICTS_MAX ? 'later changes are not recorded' : !verdicts.length && data.verdict !== 'pass' ? 'not found false' : '';
+    const colour = colours[doubt ? 'ink-2' : holds ? 'ok' : 'bad'], words = holds ? doubt || 'holds' : place === 1 && message ? `false: ${message}` : 'false';
     box(pen, left, top, Math.max(right - left, 3), 21, { fill: faded(colour, holds ? 14 : 24), stroke: faded(colour, 75) });
     text(pen, words, left + 7, top + 15, { colour: holds ? 'ink-2' : 'ink-1', weight: holds ? 400 : 600, room: right - left - 10 });
   });
@@ -74,7 +85,7 @@ function compared(json, other, kind) {
 function invariantDetails(invariant, at) {
   const verdict = invariant.verdicts.findLast((one) => one.at <= at) ?? invariant.verdicts[0];
   const head = [element('h2', {}, invariant.name), element('p', { class: 'quiet' }, invariant.location), element('pre', {}, invariant.expression)];
-  if (!verdict) return [...head, element('h3', {}, 'It held after every commit')];
+  if (!verdict) return [...head, element('h3', {}, data.verdict === 'pass' ? 'It held at every check' : 'It was not found false, but the run may have ended before its checks')];
   return [...head,
     element('h3', {}, `Before the commit, to ${verdict.caller}: ${verdict.holds ? 'false' : 'true'}`), compared(verdict.before, verdict.after, 'before'),
     element('h3', {}, `After it, at ${seconds(verdict.at)}: ${verdict.holds ? 'true' : 'false'}`), compared(verdict.after, verdict.before, 'after')];

@@ -280,7 +280,7 @@ function build() {
   $('facts').append(...data.facts.map(([name, value]) => element('div', {}, element('dt', {}, name), element('dd', {}, value))));
   const wrong = $('wrong'), violation = data.violation;
   if (application?.story) wrong.append(...storyParts(application.story));
-  else wrong.append(element('h2', { id: 'wrong-title' }, violation ? `${violation.checker} (${violation.class}) ${violation.of_image ? 'in a crash image of' : 'at'} ${seconds(violation.at)}` : data.verdict === 'pass' ? 'Everything held' : 'Nothing was verified'));
+  else wrong.append(element('h2', { id: 'wrong-title' }, violation ? `${violation.checker} (${violation.class}) ${violation.of_image ? 'in a crash image of' : 'at'} ${seconds(violation.at)}` : data.verdict === 'pass' ? passedHeadline() : 'Nothing was verified'));
   if (!violation) wrong.className = 'is-green'; else if (!application?.story) wrong.append(element('p', { class: 'detail', tabindex: 0 }, violation.detail));
   for (const found of data.explanations) {
     if (violation && found.checker === violation.checker && !found.steps.length) continue;
