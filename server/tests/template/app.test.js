@@ -108,7 +108,12 @@ test("another user's link is offered with a warning, and an unsent write waits f
   await click(page, 'Sign in');
   await page.getByText('eve@example.com').waitFor();
   await page.goto(`${ada.url()}sign-in#spent`);
+  const held = Promise.withResolvers();
+  await page.route('**/auth/sign-in', route => held.promise.then(() => route.continue()));
   await click(page, 'Sign in with the link');
+  await page.getByRole('button', { name: 'Please wait' }).waitFor();
+  assert.ok(await page.getByRole('button', { name: 'Continue without it' }).isDisabled());
+  held.resolve(undefined);
   await page.getByRole('alert').waitFor();
   await click(page, 'Continue without it');
 

@@ -31,7 +31,8 @@ export function SignInLink({ onClose }: { onClose(): void }) {
       <button type="submit" aria-disabled={isBusy}>
         {isBusy ? 'Please wait…' : 'Sign in with the link'}
       </button>
-      <button type="button" onClick={onClose}>
+      {/* A sign-in that has been sent cannot be cancelled. */}
+      <button type="button" disabled={isBusy} onClick={onClose}>
         Continue without it
       </button>
       {failure && <p role="alert">{failure}</p>}
