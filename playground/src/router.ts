@@ -9,6 +9,31 @@ export interface Route {
   parameters: URLSearchParams;
 }
 
+/** Parameters that must not reach the browser's history, by the id that replaces them in an address. */
+const concealed = new Map<string, Record<string, string>>();
+/** More than anybody goes back through. */
+const CONCEALED_MAX = 1_000;
+
+/** Keeps parameters in memory, and returns those to put into the address instead. A reload loses them. */
+export function conceal(parameters: Record<string, string>): { concealed: string } {
+  const text = JSON.stringify(parameters);
+  for (const [id, known] of concealed) if (JSON.stringify(known) === text) return { concealed: id };
+  const id = crypto.getRandomValues(new BigUint64Array(1)).join();
+  concealed.set(id, parameters);
+  for (const old of concealed.keys()) if (concealed.size > CONCEALED_MAX) concealed.delete(old);
+  return { concealed: id };
+}
+
+/** `concealed` remains among the parameters only if what it stands for is lost. */
+function parametersOf(search: string): URLSearchParams {
+  const parameters = new URLSearchParams(search);
+  const known = concealed.get(parameters.get('concealed') ?? '');
+  if (!known) return parameters;
+  parameters.delete('concealed');
+  for (const [name, value] of Object.entries(known)) parameters.set(name, value);
+  return parameters;
+}
+
 export function parse(hash: string): Route {
   const [path = '', search = ''] = hash.replace(/^#\/?/, '').split('?', 2);
   const [page = '', ...rest] = path.split('/');
@@ -18,7 +43,7 @@ export function parse(hash: string): Route {
   } catch {
     // A link that was cut in the middle of an escape: what stands there is as good as any.
   }
-  return { page, rest: decoded, parameters: new URLSearchParams(search) };
+  return { page, rest: decoded, parameters: parametersOf(search) };
 }
 
 export const route = signal<Route>(parse(''));

@@ -33,6 +33,7 @@ export function duration(millis: number): string {
 
 /** A size in the unit that fits. */
 export function size(bytes: number): string {
+  if (bytes < 1e3) return `${Math.round(bytes)} B`;
   if (bytes < 1e5) return `${(bytes / 1e3).toFixed(1)} kB`;
   return bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
 }

@@ -1,1 +1,1 @@
-import{kn as e}from"./app.js";import{o as t}from"./kv.js";var n=async()=>(await t()).map(t=>({name:t,detail:`bucket`,act:()=>e(`buckets`,t)}));export{n as commands};
+import{An as e}from"./app.js";import{o as t}from"./kv.js";var n=async()=>(await t()).map(t=>({name:t,detail:`bucket`,act:()=>e(`buckets`,t)}));export{n as commands};

@@ -1,1 +1,1 @@
-import{_r as e,mr as t,pr as n}from"./app.js";function r(r){let i=n(()=>({}),[r]),[a,o]=e(),s=t(i);return s.current=i,[a?.owner===i?a.value:void 0,e=>{s.current===i&&o({owner:i,value:e})}]}export{r as t};
+import{hr as e,mr as t,vr as n}from"./app.js";function r(r){let i=t(()=>({}),[r]),[a,o]=n(),s=e(i);return s.current=i,[a?.owner===i?a.value:void 0,e=>{s.current===i&&o({owner:i,value:e})}]}export{r as t};

@@ -23,25 +23,34 @@ export function refreshCounts(): void {
   refreshes.value += 1;
 }
 
+/** Counts again and again while the page is in sight. Returns the function that stops it. */
+export function keepCounting<T>(load: () => Promise<T>, take: (found: T | undefined) => void): () => void {
+  let isCurrent = true;
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const poll = async () => {
+    const began = performance.now();
+    if (!document.hidden) {
+      // No count is better than an old one, and the top bar says what is wrong.
+      const found = await load().catch(() => undefined);
+      if (!isCurrent) return;
+      take(found);
+    }
+    if (isCurrent) timer = setTimeout(poll, Math.max(INTERVAL_MS_MIN, (performance.now() - began) * REST_FACTOR));
+  };
+  void poll();
+  return () => {
+    isCurrent = false;
+    clearTimeout(timer);
+  };
+}
+
 /** The counts by the name of the collection, kept fresh while the component is shown. */
 export function useCounts(): ReadonlyMap<string, Count> {
   useEffect(() => {
     if (!isUnrestricted.value || !schema.value) return;
-    let isCurrent = true;
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    const poll = async () => {
-      const began = performance.now();
-      // No count is better than an old one, and the top bar says what is wrong.
-      const found = document.hidden ? counts.value : await load().catch(() => new Map());
-      if (!isCurrent) return;
-      counts.value = found;
-      timer = setTimeout(poll, Math.max(INTERVAL_MS_MIN, (performance.now() - began) * REST_FACTOR));
-    };
-    void poll();
-    return () => {
-      isCurrent = false;
-      clearTimeout(timer);
-    };
+    return keepCounting(load, found => {
+      counts.value = found ?? new Map();
+    });
   }, [isUnrestricted.value, schema.value, returned.value, refreshes.value]);
   return counts.value;
 }

@@ -152,7 +152,7 @@ for (const { scheme, width } of LOOKS) {
       await button('Copied the snippet').waitFor();
       assert.equal(await page.evaluate(() => navigator.clipboard.readText()), sql);
       await inspect('snippet-sql');
-      await page.getByRole('link', { name: 'Open in the SQL console' }).click();
+      await page.getByRole('button', { name: 'Open in the SQL console' }).click();
       await button(/^Run selection/).click();
       await cell('ZZ plant').waitFor();
     });

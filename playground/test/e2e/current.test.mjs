@@ -381,4 +381,31 @@ describe('current', () => {
     assert.equal(await page.getByLabel('Ticket as a@example.com').count(), 0);
     await watched.clean();
   });
+
+  test('a plan shows commands as code', async () => {
+    await go('#/schema?view=text');
+    await shows(page, 'Schema', 'Ticket');
+    await write(page, 'Schema', (await textOf(page, 'Schema')).replace('secret: String @hidden', ''));
+    const changes = page.getByRole('list', { name: 'Changes' });
+    await changes.getByText('The bytes stay').waitFor();
+    assert.doesNotMatch(await changes.innerText(), /`/);
+    await page.getByRole('button', { name: 'Discard', exact: true }).click();
+  });
+
+  test('Compare follows a role that another client gives to a user', async t => {
+    const club = await new Server(`
+      type Member @collection @account(login: "email", role: "role") { id: ID! email: Email! @unique role: String }
+      type Memo @collection @access(to: [READ], role: "editor") { id: ID! text: String }`).start();
+    t.after(() => club.remove());
+    await club.data('mutation { createMember(data: { email: "a@example.com" }) { __typename } }');
+    await club.data('mutation { createMemo(data: { text: "For editors" }) { __typename } }');
+    const hash = '#/compare/Memo?left=user:a@example.com&right=role:public';
+    const other = await open(await browser(), club, { hash });
+    await other.page.getByText('No rule lets a@example.com list Memo').waitFor();
+    await club.data(
+      'mutation { updateMember(by: { email: "a@example.com" }, data: { role: "editor" }) { __typename } }',
+    );
+    await other.page.getByText('For editors').waitFor({ timeout: 8_000 });
+    await other.context.close();
+  });
 });

@@ -45,6 +45,52 @@ describe('data', () => {
     await page.getByRole('button', { name: 'Filter', exact: true }).click();
   };
 
+  test('a filter or a search that may hold an encrypted value stays out of the address', async context => {
+    const clinic = new Server(`type Patient @collection { id: ID! name: String ssn: String @encrypted }
+      type Visit @collection { id: ID! patient: Patient }`);
+    clinic.options = ['--encryption-key-command', `echo ${'ab'.repeat(32)}`];
+    await clinic.start();
+    context.after(() => clinic.remove());
+    await clinic.data(
+      'mutation { createPatients(data: [{ name: "Ann", ssn: "x-17" }, { name: "Bob" }]) { __typename } }',
+    );
+    const watched = await open(await browser(), clinic, { hash: '#/data/Patient' });
+    const { page } = watched;
+    const addresses = [];
+    page.on('framenavigated', frame => addresses.push(frame.url()));
+    const bob = page.getByRole('gridcell', { name: 'Bob' });
+    const filterBy = async text => {
+      await write(page, 'Filter', text);
+      await page.keyboard.press('Escape');
+      await page.getByRole('button', { name: 'Filter', exact: true }).click();
+    };
+    await page.getByRole('img', { name: 'encrypted' }).waitFor();
+
+    await filterBy('{ ssn: { eq: "x-17" } }');
+    await bob.waitFor({ state: 'detached' });
+    await page.getByRole('button', { name: 'Use in my app' }).click();
+    await page.getByRole('tab', { name: 'SQL' }).click();
+    await page.getByText('Open in the SQL console').click();
+    await page.locator('.cm-content', { hasText: "'x-17'" }).waitFor();
+    await page.goBack();
+    await page.locator('.filter-chip', { hasText: 'x-17' }).waitFor();
+    await page.reload();
+    await page.getByText('These records are not filtered').waitFor();
+    await bob.waitFor();
+
+    await page.getByLabel('Search the records').fill('x-17');
+    await bob.waitFor({ state: 'detached' });
+    await page.getByRole('button', { name: 'Clear' }).click();
+    await filterBy('{ name: { eq: "Ann" } }');
+    await page.waitForURL(/where=.*Ann/);
+    await page.evaluate(() => location.assign('#/data/Visit'));
+    await page.getByPlaceholder('Search visits').waitFor();
+    await filterBy('{ patient: { ssn: { eq: "x-17" } } }');
+    await page.locator('.filter-chip', { hasText: 'x-17' }).waitFor();
+    assert.doesNotMatch(addresses.join(), /x-17/);
+    await watched.context.close();
+  });
+
   test('encrypted fields have a lock, and their values stay out of the storage of the browser', async context => {
     const clinic = new Server(`type Home { street: String @encrypted town: String }
       type Patient @collection { id: ID! name: String ssn: String @encrypted home: Home

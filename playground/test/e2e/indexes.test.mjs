@@ -63,6 +63,23 @@ describe('indexes', () => {
     });
   }
 
+  test("counts follow another client's writes, here and on the Databases page", async () => {
+    const { page, context } = await open(chrome, server, { hash: '#/databases' });
+    await page.clock.install();
+    await page.reload();
+    const follows = async (counter, before) => {
+      await counter.getByText(String(before), { exact: true }).waitFor();
+      await server.createCustomers([{ name: 'Grace', email: `grace${before}@example.org`, country: 'US' }]);
+      await page.clock.fastForward('02:00');
+      await counter.getByText(String(before + 1), { exact: true }).waitFor({ timeout: 5_000 });
+    };
+    await follows(page.locator('.database-parts'), 2);
+    await page.getByRole('link', { name: 'Indexes' }).click();
+    const index = page.locator('table[aria-label="Indexes"] tr', { hasText: 'country, createdAt' });
+    await follows(index.locator('td.number').first(), 3);
+    await context.close();
+  });
+
   test('at 390 pixels it is usable', async () => {
     const watched = await open(chrome, server, { hash: '#/indexes', width: 390, height: 844 });
     const { page } = watched;

@@ -220,6 +220,19 @@ describe('interruptions', () => {
     assert.deepEqual([await countOf('Replayed'), await replayed.count()], [2, 0]);
   });
 
+  test('a mutation that is formatted after its response was lost is written once', async () => {
+    await openCreate('Reformatted');
+    await loseResponse(page, '/graphql', /createNote/);
+    await runButton().click();
+    await page.getByText('may or may not have been made').waitFor();
+    await button('Format').click();
+    assert.match(await textOf(page, 'Operation'), /\n/);
+    await runButton().click();
+    await shows(page, 'Result', 'Reformatted');
+    assert.equal(await countOf('Reformatted'), 1);
+    await page.getByText('This is the response to the earlier attempt').waitFor();
+  });
+
   async function addPending(text) {
     await page.evaluate(() => location.assign('#/data/Note'));
     await button('New').click();

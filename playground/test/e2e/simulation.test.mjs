@@ -160,8 +160,8 @@ describe('simulation', () => {
     await verdict(page, '1 seed passed');
     await page.getByLabel('Allow').fill('');
     assert.equal(
-      await page.getByText('held after every commit').textContent(),
-      'InStock held after every commit. These findings were allowed, and may have occurred: invariant:AddsUp.',
+      await page.getByText('held at every check').textContent(),
+      'InStock held at every check. These findings were allowed, and may have occurred: invariant:AddsUp.',
     );
   });
 

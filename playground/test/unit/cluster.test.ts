@@ -88,7 +88,7 @@ describe('nodes and shards', () => {
     expect(ranges([0, 1, 2, 4, 5, 9, 61, 62, 63])).toBe('0–2, 4, 5, 9, 61–63');
     expect([[7], [1, 2], SHARDS].map(nameShards)).toEqual(['shard 7', '2 shards (1, 2)', 'all 64 shards']);
     expect(nameShards(SHARDS.filter(shard => shard % 2))).toBe('32 shards');
-    expect([1_200, 3.4e6, 5.6e9].map(size)).toEqual(['1.2 kB', '3.4 MB', '5.6 GB']);
+    expect([0, 31, 1_200, 3.4e6, 5.6e9].map(size)).toEqual(['0 B', '31 B', '1.2 kB', '3.4 MB', '5.6 GB']);
   });
 });
 

@@ -221,3 +221,11 @@ test('only the discarded changes come back, and none that was changed or saved s
   dropForNow()();
   expect(put(create('new-4')), 'what became of them is still not known').toContain('Commit again first');
 });
+
+test('a commit whose preview gets no response is not in doubt, because it was never sent', async () => {
+  put(create('new-1'));
+  answer();
+  const approve = () => execute({ query: '{ __typename }' }).then(() => null);
+  expect(await commit({ approve })).toBe(false);
+  expect([asked.length, isUnknown.value]).toEqual([1, false]);
+});

@@ -97,3 +97,9 @@ describe('the editor', () => {
     expect(messages(`query A($n: Int!) @invariant ${body}`)).toEqual([expect.stringContaining('"@invariant(expr:)"')]);
   });
 });
+
+test('no invariant is said to have held if the findings of all invariants are allowed', () => {
+  const run = runOf([START, seed(5), end(0)]);
+  const { detail } = summaryOf({ ...run, request: { ...run.request, allow: ['invariant'] } });
+  expect(detail).toBe('These findings were allowed, and may have occurred: invariant.');
+});

@@ -7,7 +7,7 @@ import { credential, database, headersFor, urlOf, viewAs } from '../../api/conne
 import { messageOf } from '../../api/errors';
 import type { Operation } from '../../api/http';
 import { loadSqlCatalog } from '../../api/sql';
-import { href } from '../../router';
+import { conceal, go } from '../../router';
 import { asOf } from '../../state/past';
 import { collections, schema } from '../../state/server';
 import { isAdmin } from '../../state/session';
@@ -182,9 +182,9 @@ function Code({ request, language, snippet }: CodeProps) {
         <header>
           <h3 class="grow">{language}</h3>
           {language === 'SQL' && (
-            <a href={href('sql', '', { text: code })} class="use-link">
+            <button type="button" class="link use-link" onClick={() => go('sql', '', conceal({ text: code }))}>
               Open in the SQL console
-            </a>
+            </button>
           )}
           <CopyButton text={code} what="the snippet" isPrimary />
         </header>

@@ -1,5 +1,6 @@
 //! One pane of the Compare page: the rows that a view reads, each with the rules that admit it.
 
+import { useEffect } from 'preact/hooks';
 import { type Admission, type Admissions, type Grant, loadUser, type Rule } from '../../api/access';
 import { loadSession } from '../../api/auth';
 import type { ViewAs } from '../../api/connection';
@@ -29,13 +30,22 @@ interface Props {
 
 /** Belongs to one view and one collection: another needs a new key. */
 export function Side({ view, other, whole, collection, grants, onExplain }: Props) {
-  const { value: seen, error } = useLoaded(async () => {
+  const {
+    value: seen,
+    error,
+    reload,
+  } = useLoaded(async () => {
     const [{ roles }, api] = await Promise.all([loadSession(view), loadApi(view)]);
     return { roles, api, hidden: hiddenOf(whole.schema, api.schema, grants, roles) };
   }, [whole]);
   const { status, result, trouble } = useLive(view, seen?.api, collection.name);
   const admitted = useAdmissions(view, other, collection.name, result?.rows);
   const { value: user } = usePolled(async () => (view.kind === 'user' ? loadUser(view.name) : undefined));
+  // A user's roles are in their record, so a write can change the API that they get.
+  const { value: session } = usePolled(async () => (view.kind === 'user' ? loadSession(view) : undefined));
+  useEffect(() => {
+    if (session && seen?.roles.join() !== session.roles.join() && (seen || error)) reload();
+  }, [session]);
   if (user?.blocked)
     return (
       <p class="note warn-note" role="status">

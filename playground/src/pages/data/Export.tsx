@@ -184,7 +184,7 @@ async function chosen(
     if (place === undefined) continue;
     lines.push({ place, line: isWithoutIds ? line.replace(ID, '{') : line });
     chars += line.length;
-    if (chars > CHARS_MAX) throw new Error('This is more than 100 MB. Use `vivarium export` for exports of any size.');
+    if (chars > CHARS_MAX) throw new Error('This is more than 100 MB. Use "vivarium export" for exports of any size.');
     if (lines.length % PAGE === 0) report(lines.length);
   }
   report(lines.length);

@@ -4,6 +4,7 @@ import type { Index } from '../../api/admin';
 import { type Collection, fieldNamed } from '../../collection';
 import { asOf } from '../../state/past';
 import { isAdmin, isUnrestricted } from '../../state/session';
+import { Prose } from '../../ui/Prose';
 import { recordsOf } from '../../words';
 import { again, browse, declared, found, served, trouble, type View, waiting } from './browse';
 import { someOf } from './question';
@@ -51,7 +52,11 @@ export function Notes({ collection, query, view, indexes }: Props) {
         <p class="note warn-note">
           <span class="grow">
             <b class="warn">⚠</b>{' '}
-            {waiting.value ? tellScan({ collection, sorted: sorted !== undefined, field, isIndexed }) : warning}
+            {waiting.value ? (
+              tellScan({ collection, sorted: sorted !== undefined, field, isIndexed })
+            ) : (
+              <Prose text={warning} />
+            )}
           </span>
           {waiting.value && (
             <button type="button" class="plain" onClick={() => void browse(view, true)}>
@@ -77,6 +82,12 @@ export function Notes({ collection, query, view, indexes }: Props) {
               Add trigram index
             </button>
           )}
+        </p>
+      )}
+      {query.isLost && (
+        <p class="note warn-note">
+          These records are not filtered. A filter or search that may contain encrypted values is not kept in a link or
+          after a reload.
         </p>
       )}
       {unretained.length > 0 && (

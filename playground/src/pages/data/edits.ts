@@ -3,7 +3,7 @@
 
 import { computed, signal } from '@preact/signals';
 import { type GraphQLFault, reasonOf, UnreadableFile } from '../../api/errors';
-import { execute, isConclusive, type Operation } from '../../api/http';
+import { execute, isConclusive, type Operation, type Reply } from '../../api/http';
 import { isStalePreview, NO_PREVIEW } from '../../api/preview';
 import { chosenOf } from '../../api/uploads';
 import type { Collection } from '../../collection';
@@ -356,14 +356,33 @@ const UNSEEN: Refusal = {
   message: 'These changes are not saved yet: they write more than you entered. Check the preview, and commit again.',
 };
 
-/** Sends edits as one transaction. Returns why the server rejected it, and notes whether it may be written. */
-async function send(list: readonly Edit[], ifPreview?: string): Promise<Refusal[]> {
+/** Sends the next transaction through `post`, and notes in `isUnknown` whether it may be written. */
+export async function sendNext(post: (operation: Operation) => Promise<Reply>): Promise<Reply> {
+  const list = nextTransaction();
   const { query, variables } = mutationOf(list);
-  const { body } = await execute({ query, operationName: 'Edit', variables: textOf(variables), ifPreview });
   const wasUnknown = isUnknown.value;
-  const refusals = isStalePreview(body.errors?.[0]) ? [STALE] : (body.errors ?? []).map(refusalOf);
-  isUnknown.value = wasUnknown ? !isConclusive(body) : refusals.some(one => one.code === 'UNAVAILABLE');
-  return refusals;
+  const note = (mayBeWritten: boolean) => {
+    // While Query waits for its response, they may be committed or discarded in Data.
+    if (nextTransaction() === list) isUnknown.value = mayBeWritten;
+  };
+
+  // The edits must stay as they are sent, which a commit ensures by itself.
+  if (!isCommitting.value) note(true);
+  try {
+    const reply = await post({ query, operationName: 'Edit', variables: textOf(variables) });
+    const isUnavailable = reply.body.errors?.some(fault => fault.extensions?.code === 'UNAVAILABLE') ?? false;
+    note(wasUnknown ? !isConclusive(reply.body) : isUnavailable);
+    return reply;
+  } catch (error) {
+    note(wasUnknown || !(error instanceof UnreadableFile));
+    throw error;
+  }
+}
+
+/** Sends the next transaction. Returns why the server rejected it. */
+async function send(ifPreview?: string): Promise<Refusal[]> {
+  const { body } = await sendNext(operation => execute({ ...operation, ifPreview }));
+  return isStalePreview(body.errors?.[0]) ? [STALE] : (body.errors ?? []).map(refusalOf);
 }
 
 /** Pending changes as a text that another page can take up, with the key that the server may know them by. */
@@ -417,7 +436,7 @@ export async function commit({ approve, merge, reread }: Hooks = {}): Promise<bo
       const list = nextTransaction();
       // After a lost answer, the server first has to say whether it has written them.
       const token = approve && (isUnknown.value ? NO_PREVIEW : await approve(list));
-      refusals = token === null ? [UNSEEN] : await send(list, token);
+      refusals = token === null ? [UNSEEN] : await send(token);
       if (refusals.length === 0) {
         isWritten = true;
         settle(list);
@@ -436,7 +455,6 @@ export async function commit({ approve, merge, reread }: Hooks = {}): Promise<bo
       refusals = [];
     }
   } catch (error) {
-    if (!(error instanceof UnreadableFile)) isUnknown.value = true;
     refusals = [{ message: reasonOf(error) }];
   }
   refused.value = refusals;

@@ -273,6 +273,19 @@ export function touchesEncrypted(sdl: string, name: string): boolean {
   return [...reached].some(each => encryptedFields(sdl, each).size > 0);
 }
 
+/** Whether a filter has the name of a field, of any type, whose values may be encrypted or computed from such values. */
+export function namesEncrypted(sdl: string, filter: string): boolean {
+  if (!sdl.includes('@encrypted')) return false;
+  const words = new Set(filter.match(/\w+/g));
+  return typesOf(sdl).some(({ name: { value: type }, fields = [] }) =>
+    fields
+      .filter(field => words.has(field.name.value))
+      .some(
+        field => encryptedFields(sdl, type).has(field.name.value) || (isComputed(field) && touchesEncrypted(sdl, type)),
+      ),
+  );
+}
+
 const UNIT_SECONDS: Record<string, number> = { W: 604_800, D: 86_400, H: 3_600, M: 60, S: 1 };
 
 /** Of an ISO 8601 duration that the server has accepted: it has no months and years. */

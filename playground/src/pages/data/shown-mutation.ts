@@ -5,8 +5,7 @@
 //! before it may create their records again.
 
 import { getOperationAST, type OperationDefinitionNode, parse, print } from 'graphql';
-import { UnreadableFile } from '../../api/errors';
-import { isConclusive, type Operation, type Reply } from '../../api/http';
+import type { Operation, Reply } from '../../api/http';
 import { parseJson } from '../../json';
 import { look, schema } from '../../state/server';
 import { toast } from '../../ui/Toast';
@@ -15,12 +14,11 @@ import {
   editsById,
   editsOfKey,
   isCommitting,
-  isUnknown,
   isUnwritten,
   mutationOf,
   nextTransaction,
+  sendNext,
   settle,
-  textOf,
 } from './edits';
 import { takeUp } from './unsaved';
 
@@ -95,21 +93,10 @@ export async function sendShown(
   if (!isNextCommit(operation)) throw new Error(DIFFERENT);
 
   const list = nextTransaction();
-  const wasUnknown = isUnknown.value;
-  isUnknown.value = true;
   // The server recognises a retry only by its exact text, so the tab's layout must not be sent.
-  const { query, variables } = mutationOf(list);
-  const reply = await send({ query, operationName: 'Edit', variables: textOf(variables) }).catch(error => {
-    if (error instanceof UnreadableFile) isUnknown.value = wasUnknown;
-    throw error;
-  });
-
+  const reply = await sendNext(send);
   // They may have been committed or discarded in Data meanwhile.
-  if (nextTransaction() !== list) return reply;
-  if (reply.body.errors) {
-    const hasRun = reply.body.data !== undefined;
-    isUnknown.value = !isConclusive(reply.body) && (hasRun || wasUnknown);
-  } else {
+  if (nextTransaction() === list && !reply.body.errors) {
     settle(list);
     toast(`Committed ${counted(list.length, 'change')} from the Data page.`);
   }

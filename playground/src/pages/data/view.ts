@@ -1,16 +1,20 @@
 //! What the grid shows, as the address holds it: `#/data/Product?where=…&search=…&orderBy=-price`.
+//! A filter or a search that may hold an encrypted value stays in memory, and so out of the browser's history.
 
 import type { Collection } from '../../collection';
-import { parse, replace } from '../../router';
-import type { View } from './browse';
+import { conceal, parse, replace } from '../../router';
+import { declared, type View } from './browse';
 import { clausesOf, whereOf } from './clauses';
 import type { Sort } from './read';
+import { namesEncrypted, touchesEncrypted } from './rules';
 import { ID, searchFilter } from './search';
 
 export interface Query {
   where: string;
   search: string;
   sort?: Sort;
+  /** The address stands for a filter or a search that only an earlier page had in memory. */
+  isLost?: boolean;
 }
 
 export function queryOf(parameters: URLSearchParams): Query {
@@ -19,6 +23,7 @@ export function queryOf(parameters: URLSearchParams): Query {
     where: parameters.get('where') ?? '',
     search: parameters.get('search') ?? '',
     sort: order ? { field: order.replace(/^-/, ''), descending: order.startsWith('-') } : undefined,
+    isLost: parameters.has('concealed'),
   };
 }
 
@@ -41,12 +46,20 @@ export function narrowed(where: string, condition: string): string {
 
 const currentQuery = (): Query => queryOf(parse(location.hash).parameters);
 
+/** Only admins can read the declared schema. Without it, any field may be encrypted. */
+function isSecret({ name }: Collection, { where, search }: Query): boolean {
+  if (where.trim() === '' && search.trim() === '') return false;
+  if (declared.value === '' || namesEncrypted(declared.value, where)) return true;
+  const hasFreeText = search.trim() !== '' || !clausesOf(where);
+  return hasFreeText && touchesEncrypted(declared.value, name);
+}
+
 /** Changes parts of the query in the address. */
 export function show(collection: Collection, changes: Partial<Query>): void {
   const { where, search, sort } = { ...currentQuery(), ...changes };
+  const conditions = { ...(where.trim() && { where: where.trim() }), ...(search.trim() && { search }) };
   replace('data', collection.name, {
-    ...(where.trim() && { where: where.trim() }),
-    ...(search.trim() && { search }),
+    ...(isSecret(collection, { where, search }) ? conceal(conditions) : conditions),
     ...(sort && { orderBy: `${sort.descending ? '-' : ''}${sort.field}` }),
   });
 }

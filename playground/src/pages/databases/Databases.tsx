@@ -1,10 +1,13 @@
 //! The Databases page: a card for each database, and the dropped ones that can still be brought back.
 
 import type { ComponentType } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { homeOf, MAIN, database as selected, urlOf } from '../../api/connection';
 import { type Database, findDatabases, isActive, isWhole, loadCollections } from '../../api/databases';
+import { messageOf } from '../../api/errors';
 import { href, replace, route } from '../../router';
+import { keepCounting } from '../../state/counts';
+import { returned } from '../../state/server';
 import { Amounts } from '../../ui/Amounts';
 import { Card } from '../../ui/Card';
 import { Time } from '../../ui/Time';
@@ -89,9 +92,27 @@ export default function Databases() {
   );
 }
 
+/** The collections of a database. Their counts are kept fresh. */
+function useCollections(name: string, withSizes: boolean) {
+  const [found, setFound] = useState<{ value?: Awaited<ReturnType<typeof loadCollections>>; error?: string }>();
+  useEffect(() => {
+    const load = () =>
+      loadCollections(name, { withSizes }).then(
+        value => ({ value }),
+        error => ({ error: messageOf(error) }),
+      );
+    const stop = keepCounting<NonNullable<typeof found>>(load, next => {
+      setFound(next);
+      if (!withSizes) stop();
+    });
+    return stop;
+  }, [withSizes, returned.value]);
+  return found ?? {};
+}
+
 function Active({ database, withSizes, ask }: { database: Database; withSizes: boolean; ask: Ask }) {
   const { name, createdMicros, quotas, copy } = database;
-  const { value: collections, error } = useLoaded(() => loadCollections(name, { withSizes }), [withSizes]);
+  const { value: collections, error } = useCollections(name, withSizes);
   const aside = (
     <>
       {name === selected && (

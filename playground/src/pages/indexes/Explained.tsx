@@ -3,6 +3,7 @@
 import { messageOf } from '../../api/errors';
 import { execute, type Operation } from '../../api/http';
 import { type PlanRow, rowsOf } from '../../plan';
+import { Prose } from '../../ui/Prose';
 import { missingIndex, suggestDirective } from '../data/suggest-index';
 import { PlanTable } from '../query/Plan';
 
@@ -40,7 +41,7 @@ export function Explained({ explanation: { rows, fault } }: { explanation: Expla
               >
                 Add index
               </button>{' '}
-              {node.warning}
+              <Prose text={node.warning ?? ''} />
             </p>
           )
         );

@@ -2,36 +2,37 @@
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { indexes as askIndexes, type Index, indexSizes, indexUsages, type Size, type Usage } from '../../api/admin';
-import { messageOf } from '../../api/errors';
 import { timeText } from '../../moment';
 import { href } from '../../router';
+import { keepCounting } from '../../state/counts';
 import { health, returned } from '../../state/server';
 import { Sparkline } from '../../ui/Sparkline';
-import { count, counted } from '../../words';
+import { useLoaded } from '../../ui/useLoaded';
+import { count, counted, size as sizeText } from '../../words';
 
 /** Between two looks at how often indexes are read. */
 const LOOK_EVERY_MS = 5000;
 const KINDS = { VALUE: 'index', TRIGRAMS: 'trigram', WORDS: 'search', POINT: 'geo' } as const;
 
 export function IndexTable() {
-  const [found, setFound] = useState<Index[]>();
   const [sizes, setSizes] = useState<ReadonlyMap<string, Size>>();
-  const [usages, setUsages] = useState<ReadonlyMap<string, Usage>>();
-  const [trouble, setTrouble] = useState('');
+  const {
+    value,
+    error: trouble,
+    reload,
+  } = useLoaded(() => Promise.all([askIndexes(), indexUsages()]), [health.value?.schema.version]);
+  const [found, usages] = value ?? [];
   useEffect(() => {
-    const fail = (error: unknown) => setTrouble(messageOf(error));
-    setTrouble('');
-    // On its own: counting may take a moment, and what there is to see need not wait.
-    indexSizes().then(setSizes, fail);
-    const look = () => {
-      if (document.hidden) return;
-      askIndexes().then(setFound, fail);
-      indexUsages().then(setUsages, fail);
-    };
-    look();
-    const timer = setInterval(look, LOOK_EVERY_MS);
+    if (!value && !trouble) return;
+    const timer = setInterval(() => document.hidden || reload(), LOOK_EVERY_MS);
     return () => clearInterval(timer);
-  }, [health.value?.schema.version, returned.value]);
+  }, [value, trouble]);
+  // On its own: counting may take a moment, and what there is to see need not wait.
+  const ready = found?.filter(index => index.ready).length;
+  useEffect(
+    () => (found ? keepCounting(indexSizes, setSizes) : undefined),
+    [ready, health.value?.schema.version, returned.value],
+  );
   const sorted = useMemo(() => found?.toSorted((a, b) => a.collection.localeCompare(b.collection)), [found]);
   return (
     <>
@@ -53,7 +54,7 @@ export function IndexTable() {
                   entries
                 </th>
                 <th scope="col" class="number">
-                  kB of keys
+                  size of keys
                 </th>
                 <th scope="col" class="number" title="Operations that read it, on this node since it started">
                   reads
@@ -97,7 +98,7 @@ function Row({ index, size, usage }: { index: Index; size?: Size; usage?: Usage 
       <td>{index.unique ? 'unique' : index.relation ? 'relation' : KINDS[index.kind]}</td>
       <td>{index.ready ? <span class="ok">● ready</span> : <span class="warn">◌ building</span>}</td>
       <td class="number">{size && more + count(size.rows)}</td>
-      <td class="number">{size && more + count(Number(size.keyBytes) / 1000)}</td>
+      <td class="number">{size && more + sizeText(Number(size.keyBytes))}</td>
       <td class="number" title={usage && lastUse(usage)}>
         {usage && count(Number(usage.operations))}
       </td>

@@ -5,6 +5,7 @@ import { warningsOf } from '../../api/http';
 import { schema } from '../../state/server';
 import { saveFile } from '../../ui/download';
 import { columnsOf, Grid } from '../../ui/Grid';
+import { Prose } from '../../ui/Prose';
 import { named, Tabs } from '../../ui/Tabs';
 import { Time } from '../../ui/Time';
 import { count, counted } from '../../words';
@@ -63,7 +64,9 @@ export function FeedView({ feed, onPlace }: { feed: Feed; onPlace(line: number, 
       {feed.faults.value.length > 0 && <Faults faults={feed.faults.value} onPlace={onPlace} />}
       {warningsOf(latest?.extensions).map(warning => (
         <p key={warning} class="note warn-note">
-          {warning}
+          <span>
+            <Prose text={warning} />
+          </span>
         </p>
       ))}
       {!latest && <div class="grow" />}

@@ -3,6 +3,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { PreviewedChange } from '../../api/preview';
 import { FieldDiff } from '../../ui/FieldDiff';
+import { Prose } from '../../ui/Prose';
 import { count, counted } from '../../words';
 import { effectOf } from '../past/commits';
 import { SIGNS, TONES } from '../past/Tally';
@@ -52,7 +53,7 @@ export function Writes({ preview, verbs = VERBS, except }: Props) {
       {preview.writesBuckets && <p>It writes key-value pairs.</p>}
       {preview.warnings.map(warning => (
         <p key={warning} class="warn">
-          {warning}
+          <Prose text={warning} />
         </p>
       ))}
     </div>

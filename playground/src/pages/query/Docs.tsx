@@ -13,6 +13,7 @@ import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { isEmpty, schema as schemaSignal, schemaTrouble } from '../../state/server';
 import type { EditorRef } from '../../ui/Editor';
 import { onDemand } from '../../ui/onDemand';
+import { Prose } from '../../ui/Prose';
 import { HiddenFields } from '../Hidden';
 
 const Builder = onDemand(() => import('./Builder'));
@@ -141,11 +142,12 @@ function Roots({ schema, type, go }: { schema: GraphQLSchema; type?: GraphQLName
   );
 }
 
-/** Descriptions are Markdown, of which they use only code in backticks. */
 function Description({ text }: { text: string | null | undefined }) {
   if (!text) return null;
   return (
-    <p class="muted">{text.split(/`([^`]+)`/).map((part, at) => (at % 2 ? <code key={at}>{part}</code> : part))}</p>
+    <p class="muted">
+      <Prose text={text} />
+    </p>
   );
 }
 

@@ -2,6 +2,7 @@
 
 import type { GraphQLFault } from '../../api/errors';
 import { manualHref } from '../../router';
+import { Prose } from '../../ui/Prose';
 import { Stack } from '../../ui/Stack';
 
 interface FaultsProps {
@@ -20,7 +21,9 @@ export function Faults({ faults, onPlace, onPath }: FaultsProps) {
           <li key={at}>
             {fault.extensions?.code && <b class="bad mono">{fault.extensions.code}</b>}
             {fault.extensions?.code === 'REJECTED' && <code class="mono">{fault.extensions.reason}</code>}
-            <span>{fault.message}</span>
+            <span>
+              <Prose text={fault.message} />
+            </span>
             {place && (
               <button type="button" class="link" onClick={() => onPlace(place.line, place.column)}>
                 line {place.line}, column {place.column}

@@ -2,6 +2,7 @@
 
 import { type PlanRow, rowsOf } from '../../plan';
 import { isAdmin } from '../../state/session';
+import { Prose } from '../../ui/Prose';
 import { count } from '../../words';
 import { missingIndex } from '../data/suggest-index';
 import { building } from './quicken';
@@ -49,7 +50,7 @@ export function Warnings({ warnings, quicken }: { warnings: readonly string[]; q
       {warnings.map((warning, at) => (
         <p key={warning} class="note warn-note">
           <span class="grow">
-            <b class="warn">⚠</b> {warning}
+            <b class="warn">⚠</b> <Prose text={warning} />
           </span>
           {at === 0 && quicken && isAdmin.value && (
             <button type="button" class="plain" disabled={building.value !== ''} onClick={quicken}>

@@ -257,6 +257,7 @@ async function share() {
     return toast('This operation is too long for a link. Send its text instead.');
   const link = `${location.origin}${homeOf(database)}${fragment}`;
   if (await copyText(link)) return toast('Link copied. It contains the operation and its variables, but no headers.');
+  if (tab.isSecret) return toast('Could not copy the link.');
   history.replaceState(null, '', fragment);
   toast('Could not copy. The link is in the address bar.');
 }

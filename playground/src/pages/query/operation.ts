@@ -1,6 +1,8 @@
 //! Which operation of a text is meant, and what it does.
 
-import { getOperationAST, Kind, type OperationDefinitionNode, parse } from 'graphql';
+import { getOperationAST, Kind, type OperationDefinitionNode, parse, print, separateOperations } from 'graphql';
+import type { Operation } from '../../api/http';
+import { parseJson } from '../../json';
 
 export interface Meant {
   name?: string;
@@ -18,6 +20,17 @@ export function operationAt(text: string, cursor: number): Meant {
   const around = operations.find(one => one.loc && one.loc.start <= cursor && cursor <= one.loc.end);
   const meant = around ?? operations.find(one => one.loc && cursor <= one.loc.end) ?? operations.at(-1);
   return { name: meant?.name?.value, kind: meant?.operation ?? 'query' };
+}
+
+/** An operation with its fragments and variables, apart from layout, comments and the other operations of its text. */
+export function meaningOf({ query, operationName = '', variables }: Operation): string {
+  try {
+    const own = separateOperations(parse(query))[operationName];
+    return JSON.stringify([own ? print(own) : query, parseJson(variables?.trim() || '{}')]);
+  } catch {
+    // The server explains the syntax error.
+    return JSON.stringify([query, variables]);
+  }
 }
 
 /** The name of an operation's first root field, through aliases and fragments. Undefined if the text does not parse. */

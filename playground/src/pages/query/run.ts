@@ -11,7 +11,7 @@ import { activeTab, headersOf, type Tab, titleOf } from '../../state/tabs';
 import { Feed } from '../live/feed';
 import { executeAsOf, serverState } from '../past/as-of';
 import { parseHeaders } from './headers';
-import { type Meant, operationAt } from './operation';
+import { type Meant, meaningOf, operationAt } from './operation';
 
 export interface Plan {
   /** The `subjectOf` that it was made for. */
@@ -118,17 +118,26 @@ async function alone(
   }
 }
 
-/** Mutations that are not answered, by tab. Sent again as they are, they have the same key, and happen once. */
-const unanswered = new Map<string, { text: string; key: string }>();
+interface Attempt {
+  /** The `meaningOf` the mutation. */
+  meaning: string;
+  key: string;
+  /** The server recognises a retry only by its exact text. */
+  sent: Operation;
+}
 
-const textOf = (tab: Tab, meant: Meant): string => JSON.stringify([meant.name, tab.query, tab.variables]);
+/** Mutations that are not answered, by tab. Run again in any layout, they are sent as before, and happen once. */
+const unanswered = new Map<string, Attempt>();
 
-function keyFor(tab: Tab, meant: Meant): string {
-  const text = textOf(tab, meant);
-  const before = unanswered.get(tab.id);
-  const key = before?.text === text ? before.key : newId();
-  unanswered.set(tab.id, { text, key });
-  return key;
+function earlierAttempt(tab: Tab, meant: Meant): Attempt | undefined {
+  const attempt = unanswered.get(tab.id);
+  return attempt?.meaning === meaningOf(operationOf(tab, meant)) ? attempt : undefined;
+}
+
+function attemptFor(tab: Tab, meant: Meant, sent: Operation): Attempt {
+  const attempt = earlierAttempt(tab, meant) ?? { meaning: meaningOf(operationOf(tab, meant)), key: newId(), sent };
+  unanswered.set(tab.id, attempt);
+  return attempt;
 }
 
 const REPLAYED_RETRY =
@@ -140,7 +149,7 @@ function replayOf(tab: Tab, meant: Meant): string | undefined {
   if (meant.kind !== 'mutation') return undefined;
   const hasOwnKey = tab.query.includes('@idempotent') || 'idempotency-key' in parseHeaders(headersOf(tab.id)).headers;
   if (hasOwnKey) return REPLAYED_KEY;
-  return unanswered.get(tab.id)?.text === textOf(tab, meant) ? REPLAYED_RETRY : undefined;
+  return earlierAttempt(tab, meant) ? REPLAYED_RETRY : undefined;
 }
 
 /** Sends an operation. A mutation whose commit is no newer than the state before it has written nothing itself. */
@@ -202,11 +211,15 @@ async function send(tab: Tab, meant: Meant, options: Parameters<typeof execute>[
   if (meant.kind !== 'mutation' || options.explain === 'plan')
     return executeAsOf({ ...operation, headers }, moment, options);
 
-  const write = async (sent: Operation) => {
+  const write = async (wanted: Operation) => {
     // A stored response has no plan, so a mutation that is measured gets no key.
-    const keyed = options.explain ? headers : { 'idempotency-key': keyFor(tab, meant), ...headers };
+    const attempt = options.explain ? undefined : attemptFor(tab, meant, wanted);
+    const sent = attempt?.sent ?? wanted;
+    const keyed = attempt ? { 'idempotency-key': attempt.key, ...headers } : headers;
     const reply = await executeAsOf({ ...sent, headers: keyed }, moment, options);
     if (isConclusive(reply.body)) unanswered.delete(tab.id);
+    // Places in another text would mark the wrong lines of the editor.
+    if (sent.query !== tab.query) for (const fault of reply.body.errors ?? []) fault.locations = undefined;
     return reply;
   };
   if (!tab.shownIds && !tab.query.includes('@idempotent')) return write(operation);

@@ -8,6 +8,7 @@ import { tellProgress } from '../../progress';
 import { go } from '../../router';
 import { SHORTCUTS, shown } from '../../shortcuts';
 import { privileges } from '../../state/session';
+import { Prose } from '../../ui/Prose';
 import { moduleHref } from '../../ui/Stack';
 import { toast } from '../../ui/Toast';
 import { counted } from '../../words';
@@ -109,7 +110,9 @@ export function Changes({ draft, onFault, onText }: ChangesProps) {
       {outcome.value && (
         <p class={outcome.value.good ? 'note' : 'note bad-note'} role="alert">
           <b class={outcome.value.good ? 'ok' : 'bad'}>{outcome.value.good ? '✓' : '✗'}</b>
-          <span class="grow">{outcome.value.text}</span>
+          <span class="grow">
+            <Prose text={outcome.value.text} />
+          </span>
         </p>
       )}
       <div class="bar wraps foot" role="group" aria-label="Apply">
@@ -210,7 +213,7 @@ function ChangeList({ changes: list, onText }: { changes: readonly Change[]; onT
           <code class="grow">{change.coordinate}</code>
           <CostBadge change={change} plan={list} />
           <span class="whole">
-            {change.description}
+            <Prose text={change.description} />
             {affectsOnlyClients(change, list) && ' No data is lost: only clients may have to change.'}
           </span>
           {change.safety === 'BREAKING' && <Decision change={change} onText={onText} />}
@@ -258,7 +261,9 @@ function Faults({ onFault }: { onFault(line: number, column: number): void }) {
               {fault.line}:{fault.column}
             </button>
           )}
-          <span>{fault.message}</span>
+          <span>
+            <Prose text={fault.message} />
+          </span>
         </li>
       ))}
     </ul>

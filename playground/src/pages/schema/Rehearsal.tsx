@@ -9,6 +9,7 @@ import { href } from '../../router';
 import { CopyProgress } from '../../ui/CopyProgress';
 import { Dialog } from '../../ui/Dialog';
 import { TextField } from '../../ui/FormDialog';
+import { Prose } from '../../ui/Prose';
 import { useAction } from '../../ui/useAction';
 import { counted, duration } from '../../words';
 import { adoptKey, consent, type Outcome, tell, tellNulled } from './apply';
@@ -105,7 +106,7 @@ export function Rehearsal({ onClose }: { onClose(): void }) {
           )}
           {outcome && (
             <p class={outcome.good ? 'ok' : 'bad'} role="alert">
-              {outcome.text}
+              <Prose text={outcome.text} />
             </p>
           )}
         </div>

@@ -8,6 +8,7 @@ import { newId } from '../../state/store';
 import { useCommands } from '../../ui/commands';
 import { saveFile } from '../../ui/download';
 import { useFileDrop } from '../../ui/file-drop';
+import { Prose } from '../../ui/Prose';
 import { named, Tabs } from '../../ui/Tabs';
 import { toast } from '../../ui/Toast';
 import { Outcome } from './Outcome';
@@ -117,7 +118,9 @@ function Unavailable({ reason }: { reason: string }) {
     <div class="sheet sim-outcome" role="region" aria-label="Outcome" tabIndex={0}>
       <div>
         <h2>Simulations cannot be started here</h2>
-        <p class="muted">{reason.split('`').map((part, at) => (at % 2 ? <code key={at}>{part}</code> : part))}</p>
+        <p class="muted">
+          <Prose text={reason} />
+        </p>
       </div>
       <div>
         <p>Run the workload on your own machine, and open its report here:</p>

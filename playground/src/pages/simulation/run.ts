@@ -85,10 +85,12 @@ export function summaryOf(run: Run): Summary {
 /** What a run that has passed shows. A seed passes despite an allowed finding, and does not report it. */
 function provenBy({ start, request: { allow } }: Run): string {
   const invariants = start?.invariants ?? [];
-  const held = invariants.filter(name => !allow.some(finding => finding.endsWith(`:${name}`)));
+  const held = invariants.filter(
+    name => !allow.some(finding => finding === 'invariant' || finding.endsWith(`:${name}`)),
+  );
   return [
     invariants.length === 0 && 'There is no @invariant, so only the built-in checkers ran.',
-    held.length > 0 && `${held.join(', ')} held after every commit.`,
+    held.length > 0 && `${held.join(', ')} held at every check.`,
     allow.length > 0 && `These findings were allowed, and may have occurred: ${allow.join(', ')}.`,
   ]
     .filter(Boolean)

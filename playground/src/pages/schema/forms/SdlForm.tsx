@@ -5,6 +5,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { type Change, diffSchema } from '../../../api/admin';
 import { messageOf } from '../../../api/errors';
 import { Dialog } from '../../../ui/Dialog';
+import { Prose } from '../../../ui/Prose';
 import { CostBadge } from '../CostBadge';
 import { changes, faults, keyOf } from '../declared';
 import type { Outline } from '../outline';
@@ -175,7 +176,8 @@ function Consequences({ verdict }: { verdict: Verdict }) {
       ))}
       {verdict.changes.map((change, at) => (
         <li key={at}>
-          <CostBadge change={change} plan={verdict.changes} /> <code>{change.coordinate}</code> {change.description}
+          <CostBadge change={change} plan={verdict.changes} /> <code>{change.coordinate}</code>{' '}
+          <Prose text={change.description} />
         </li>
       ))}
     </ul>
