@@ -1,1 +1,1 @@
-import{br as e,qn as t}from"./app.js";var n=n=>t(`/playground/${n}`,{database:e,anonymous:!0}),r=async()=>(await n(`manual.json`)).json(),i=async e=>(await n(`${e}.md`)).text(),a=async e=>(await n(`search.json?${new URLSearchParams({q:e})}`)).json();export{i as n,a as r,r as t};
+import{Jn as e,xr as t}from"./app.js";var n=n=>e(`/playground/${n}`,{database:t,anonymous:!0}),r=async()=>(await n(`manual.json`)).json(),i=async e=>(await n(`${e}.md`)).text(),a=async e=>(await n(`search.json?${new URLSearchParams({q:e})}`)).json();export{i as n,a as r,r as t};

@@ -1,1 +1,1 @@
-import{hr as e,mr as t,vr as n}from"./app.js";function r(r){let i=t(()=>({}),[r]),[a,o]=n(),s=e(i);return s.current=i,[a?.owner===i?a.value:void 0,e=>{s.current===i&&o({owner:i,value:e})}]}export{r as t};
+import{gr as e,hr as t,yr as n}from"./app.js";function r(r){let i=t(()=>({}),[r]),[a,o]=n(),s=e(i);return s.current=i,[a?.owner===i?a.value:void 0,e=>{s.current===i&&o({owner:i,value:e})}]}export{r as t};

@@ -120,8 +120,7 @@ export async function execute(
   const raw = await received(response.text());
   const millis = performance.now() - began;
   const parsed = parseResponse<Body>(response.status, raw, parseJson);
-  if (options.explain !== 'plan')
-    isDataUnavailable.value = parsed.errors?.some(fault => fault.extensions?.code === 'UNAVAILABLE') ?? false;
+  if (options.explain !== 'plan') isDataUnavailable.value = hasUnavailable(parsed);
   return {
     status: response.status,
     operation,
@@ -159,9 +158,15 @@ export async function ask<T = any>(query: string, variables?: unknown, signal?: 
   return dataOf(await execute({ query, variables: variables && JSON.stringify(variables) } as Operation, { signal }));
 }
 
+const hasUnavailable = ({ errors = [] }: Body): boolean =>
+  errors.some(fault => fault.extensions?.code === 'UNAVAILABLE');
+
 /** Whether a mutation has run or failed for good. One that is rejected before it runs says nothing of an earlier attempt. */
-export const isConclusive = ({ data, errors = [] }: Body): boolean =>
-  data !== undefined && !errors.some(fault => fault.extensions?.code === 'UNAVAILABLE');
+export const isConclusive = (body: Body): boolean => body.data !== undefined && !hasUnavailable(body);
+
+/** Whether a mutation is still in doubt after this response. A retry follows an attempt that was in doubt. */
+export const mayBeWritten = (body: Body, { isRetry }: { isRetry: boolean }): boolean =>
+  isRetry ? !isConclusive(body) : hasUnavailable(body);
 
 /** Fails with the message of the reply's first error. */
 export function dataOf(reply: Reply): Body['data'] {

@@ -233,6 +233,91 @@ describe('interruptions', () => {
     await page.getByText('This is the response to the earlier attempt').waitFor();
   });
 
+  test('an invalid mutation that is formatted keeps the position of its error', async () => {
+    await openCreate('Invalid');
+    await write(page, 'Operation', 'mutation Invalid { createNote(nope: 1) { note { text } } }');
+    await runButton().click();
+    await page.getByText('line 1, column').first().waitFor();
+    await button('Format').click();
+    await runButton().click();
+    await page.getByText('line 2, column').first().waitFor();
+  });
+
+  const measureButton = () => button('Run mutation and measure');
+
+  async function openPlan() {
+    await tab('Plan').click();
+    await page.getByText('Estimate, not run').waitFor();
+  }
+
+  test('a mutation whose response was lost is not repeated by measuring it', async () => {
+    await openCreate('Remeasured');
+    await loseResponse(page, '/graphql', /createNote/);
+    await runButton().click();
+    await page.getByText('may or may not have been made').waitFor();
+    await openPlan();
+    await measureButton().click();
+    await page.getByText(/^(Measured$|Not measured:)/).waitFor();
+    assert.equal(await countOf('Remeasured'), 1);
+
+    await runButton().click();
+    await page.getByText('This is the response to the earlier attempt').waitFor();
+    assert.equal(await countOf('Remeasured'), 1);
+  });
+
+  test('a measured mutation whose response is lost is reported, and repeated only after a warning', async () => {
+    for (const [name, again] of Object.entries({ Measured: measureButton, Rerun: runButton })) {
+      await openCreate(name);
+      await openPlan();
+      await loseResponse(page, '/graphql', /createNote/);
+      await measureButton().click();
+      await page.getByText('may or may not have been made').waitFor();
+      await again().click();
+      await page.getByText('The next run sends the mutation anyway.').waitFor();
+      assert.equal(await countOf(name), 1);
+
+      await again().click();
+      await page.getByText('✓ 200').waitFor();
+      assert.equal(await countOf(name), 2);
+    }
+  });
+
+  test('the Plan view says why it runs nothing', async () => {
+    await openCreate('Silent');
+    await write(
+      page,
+      'Operation',
+      'mutation Silent @idempotent(key: "measured") { createNote(data: { text: "Silent" }) { note { text } } }',
+    );
+    await openPlan();
+    await measureButton().click();
+    await page.getByText('✓ 200').waitFor();
+    await measureButton().click();
+    await page.getByText('This run wrote nothing.').waitFor();
+    assert.equal(await countOf('Silent'), 1);
+
+    await tab('Variables').click();
+    await write(page, 'Variables', '[]');
+    await button('Estimate').click();
+    await page.getByText('The variables are not valid JSON').waitFor();
+  });
+
+  test('a mutation that is typed while an index is built does not run', async t => {
+    const { sdl } = (await server.admin('{ schema { sdl } }')).schema;
+    t.after(() => server.apply(sdl));
+    await openCreate('Typed');
+    const mutation = await textOf(page, 'Operation');
+    await write(page, 'Operation', '{ notes(first: 2, where: { text: { eq: "Typed" } }) { nodes { id } } }');
+    await openPlan();
+    const held = await holdResponse(page, '/admin/graphql', /applySchema/);
+    await button('Add index').click();
+    await held.arrived;
+    await write(page, 'Operation', mutation);
+    held.release();
+    await page.getByText(/^Index added\./).waitFor();
+    assert.equal(await countOf('Typed'), 0);
+  });
+
   async function addPending(text) {
     await page.evaluate(() => location.assign('#/data/Note'));
     await button('New').click();

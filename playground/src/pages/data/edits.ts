@@ -3,7 +3,7 @@
 
 import { computed, signal } from '@preact/signals';
 import { type GraphQLFault, reasonOf, UnreadableFile } from '../../api/errors';
-import { execute, isConclusive, type Operation, type Reply } from '../../api/http';
+import { execute, mayBeWritten, type Operation, type Reply } from '../../api/http';
 import { isStalePreview, NO_PREVIEW } from '../../api/preview';
 import { chosenOf } from '../../api/uploads';
 import type { Collection } from '../../collection';
@@ -361,17 +361,16 @@ export async function sendNext(post: (operation: Operation) => Promise<Reply>): 
   const list = nextTransaction();
   const { query, variables } = mutationOf(list);
   const wasUnknown = isUnknown.value;
-  const note = (mayBeWritten: boolean) => {
+  const note = (isInDoubt: boolean) => {
     // While Query waits for its response, they may be committed or discarded in Data.
-    if (nextTransaction() === list) isUnknown.value = mayBeWritten;
+    if (nextTransaction() === list) isUnknown.value = isInDoubt;
   };
 
   // The edits must stay as they are sent, which a commit ensures by itself.
   if (!isCommitting.value) note(true);
   try {
     const reply = await post({ query, operationName: 'Edit', variables: textOf(variables) });
-    const isUnavailable = reply.body.errors?.some(fault => fault.extensions?.code === 'UNAVAILABLE') ?? false;
-    note(wasUnknown ? !isConclusive(reply.body) : isUnavailable);
+    note(mayBeWritten(reply.body, { isRetry: wasUnknown }));
     return reply;
   } catch (error) {
     note(wasUnknown || !(error instanceof UnreadableFile));

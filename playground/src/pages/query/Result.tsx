@@ -74,7 +74,17 @@ export function Result({ outcome, writes, view, onView, explain, quicken, onPlac
         {reply && <Takeaway reply={reply} text={tooLarge ? reply.raw : text} />}
       </div>
       {faults.length > 0 && <Faults faults={faults} onPlace={onPlace} onPath={showPath} />}
-      {view !== 'Plan' && <Notes outcome={outcome} quicken={quicken} />}
+      {outcome?.problem && (
+        <p class="note bad-note" role="alert">
+          {outcome.problem}
+        </p>
+      )}
+      {outcome?.replay && (
+        <p class="note warn-note" role="status">
+          {outcome.replay}
+        </p>
+      )}
+      {view !== 'Plan' && <ReplyWarnings reply={reply} quicken={quicken} />}
       {tooLarge && view !== 'Plan' && (
         <p class="note warn-note">
           The result has {size(reply?.bytes ?? 0)}.{' '}
@@ -117,8 +127,7 @@ function Takeaway({ reply, text }: { reply: Reply; text: string }) {
   );
 }
 
-function Notes({ outcome, quicken }: { outcome?: Outcome; quicken(): void }) {
-  const reply = outcome?.reply;
+function ReplyWarnings({ reply, quicken }: { reply?: Reply; quicken(): void }) {
   const warnings = warningsOf(reply?.body.extensions);
   // Only the plan says whether an index would help, and only admins get one.
   const { value: helped } = useLoaded(
@@ -126,21 +135,7 @@ function Notes({ outcome, quicken }: { outcome?: Outcome; quicken(): void }) {
       reply && warnings.length > 0 && isAdmin.value && (await missesIndex(reply.operation)) ? reply : undefined,
     [reply],
   );
-  return (
-    <>
-      {outcome?.problem && (
-        <p class="note bad-note" role="alert">
-          {outcome.problem}
-        </p>
-      )}
-      {outcome?.replay && (
-        <p class="note warn-note" role="status">
-          {outcome.replay}
-        </p>
-      )}
-      <Warnings warnings={warnings} quicken={helped === reply ? quicken : undefined} />
-    </>
-  );
+  return <Warnings warnings={warnings} quicken={helped === reply ? quicken : undefined} />;
 }
 
 function Table({ reply }: { reply?: Reply }) {

@@ -11,7 +11,7 @@ import { toast, toastFailedWrite } from '../../ui/Toast';
 import { count } from '../../words';
 import { type MissingIndex, missingIndex, withDirective } from '../data/suggest-index';
 import { operationAt } from './operation';
-import { explain, outcomes } from './run';
+import { explain, outcomes, running } from './run';
 
 /** What is being built, and how far it is. */
 export const building = signal('');
@@ -45,10 +45,13 @@ export async function addIndexes(cursor: number): Promise<void> {
     await explain(cursor, isQuery);
     if (activeTab()?.id !== tab.id || !outcomeOf()?.plan?.nodes)
       throw new Error('No index was added: the plan was interrupted.');
+    const planned = outcomeOf();
     const before = rowsRead();
     const missing = rowsOf(outcomeOf()?.plan?.nodes).flatMap(({ node }) => missingIndex(node) ?? []);
     await apply(missing);
-    if (!isQuery || activeTab()?.id !== tab.id) {
+    // Measuring runs whatever the tab holds now, cancels a running operation, and replaces the tab's result.
+    const isUnchanged = activeTab()?.query === tab.query && activeTab()?.variables === tab.variables;
+    if (!isQuery || !isUnchanged || running.value || outcomeOf() !== planned) {
       toast('Index added.');
       return;
     }

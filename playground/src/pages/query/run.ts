@@ -2,7 +2,7 @@
 
 import { signal } from '@preact/signals';
 import { type GraphQLFault, isCancelled, isUnanswered, messageOf, messageOfWrite } from '../../api/errors';
-import { type execute, isConclusive, type Operation, type PlanNode, type Reply } from '../../api/http';
+import { type execute, mayBeWritten, type Operation, type PlanNode, type Reply } from '../../api/http';
 import { record } from '../../state/history';
 import { asOf, READ_ONLY } from '../../state/past';
 import { health } from '../../state/server';
@@ -118,15 +118,18 @@ async function alone(
   }
 }
 
+type Options = NonNullable<Parameters<typeof execute>[1]>;
+
 interface Attempt {
   /** The `meaningOf` the mutation. */
   meaning: string;
-  key: string;
+  /** Absent if it was measured: with a key, the server returns no plan. */
+  key?: string;
   /** The server recognises a retry only by its exact text. */
   sent: Operation;
 }
 
-/** Mutations that are not answered, by tab. Run again in any layout, they are sent as before, and happen once. */
+/** Mutations that are not answered, by tab. Run again in any layout, those with a key are sent as before, and happen once. */
 const unanswered = new Map<string, Attempt>();
 
 function earlierAttempt(tab: Tab, meant: Meant): Attempt | undefined {
@@ -134,10 +137,21 @@ function earlierAttempt(tab: Tab, meant: Meant): Attempt | undefined {
   return attempt?.meaning === meaningOf(operationOf(tab, meant)) ? attempt : undefined;
 }
 
-function attemptFor(tab: Tab, meant: Meant, sent: Operation): Attempt {
-  const attempt = earlierAttempt(tab, meant) ?? { meaning: meaningOf(operationOf(tab, meant)), key: newId(), sent };
-  unanswered.set(tab.id, attempt);
-  return attempt;
+const hasOwnKey = (tab: Tab): boolean =>
+  tab.query.includes('@idempotent') || 'idempotency-key' in parseHeaders(headersOf(tab.id)).headers;
+
+const MEASURING_REPEATS =
+  'Not measured: this mutation may have run already, and measuring could repeat it. Choose "Run mutation" first, which writes it only once.';
+const MEASURED_BEFORE =
+  'Not run: this mutation may have run already, when it was measured. Check the data. The next run sends the mutation anyway.';
+
+/** Fails if a run could repeat an unanswered mutation. If that has no key, nothing can settle it, so this fails only once. */
+function preventRepeat(tab: Tab, meant: Meant, { explain }: Options): void {
+  const earlier = earlierAttempt(tab, meant);
+  if (earlier?.key && explain) throw new Error(MEASURING_REPEATS);
+  if (!earlier || earlier.key) return;
+  unanswered.delete(tab.id);
+  throw new Error(MEASURED_BEFORE);
 }
 
 const REPLAYED_RETRY =
@@ -147,17 +161,17 @@ const REPLAYED_KEY = 'This is the response to an earlier run with the same idemp
 /** What to say if the server replays its response. Undefined if the run gets a new key. */
 function replayOf(tab: Tab, meant: Meant): string | undefined {
   if (meant.kind !== 'mutation') return undefined;
-  const hasOwnKey = tab.query.includes('@idempotent') || 'idempotency-key' in parseHeaders(headersOf(tab.id)).headers;
-  if (hasOwnKey) return REPLAYED_KEY;
+  if (hasOwnKey(tab)) return REPLAYED_KEY;
   return earlierAttempt(tab, meant) ? REPLAYED_RETRY : undefined;
 }
 
 /** Sends an operation. A mutation whose commit is no newer than the state before it has written nothing itself. */
-async function sendOrReplay(tab: Tab, meant: Meant, signal: AbortSignal): Promise<{ reply: Reply; replay?: string }> {
+async function sendOrReplay(tab: Tab, meant: Meant, options: Options): Promise<{ reply: Reply; replay?: string }> {
+  preventRepeat(tab, meant, options);
   const replay = replayOf(tab, meant);
   // If this fails, the mutation reports why.
   const before = replay ? await serverState().catch(() => undefined) : undefined;
-  const reply = await send(tab, meant, { signal });
+  const reply = await send(tab, meant, options);
   if (!before || !reply.version || reply.body.errors || reply.body.extensions?.preview) return { reply };
   return BigInt(reply.version) <= BigInt(before.version) ? { reply, replay } : { reply };
 }
@@ -172,7 +186,7 @@ export async function run(cursor: number): Promise<void> {
   if (meant.kind === 'subscription') return startFeed(tab, meant);
   const moment = asOf.value;
   await alone(tab, meant.kind === 'mutation' ? IN_DOUBT : undefined, async signal => {
-    const { reply, replay } = await sendOrReplay(tab, meant, signal);
+    const { reply, replay } = await sendOrReplay(tab, meant, { signal });
     if (tab.isSecret) return { reply, replay, moment };
     const fault = reply.body.errors?.[0];
     await record({
@@ -204,7 +218,7 @@ export function followMoment(cursor: number): void {
   if (operationAt(tab.query, cursor).kind === 'query') void run(cursor);
 }
 
-async function send(tab: Tab, meant: Meant, options: Parameters<typeof execute>[1] = {}): Promise<Reply> {
+async function send(tab: Tab, meant: Meant, options: Options): Promise<Reply> {
   const operation = operationOf(tab, meant);
   const { headers } = parseHeaders(headersOf(tab.id));
   const moment = asOf.value;
@@ -212,12 +226,15 @@ async function send(tab: Tab, meant: Meant, options: Parameters<typeof execute>[
     return executeAsOf({ ...operation, headers }, moment, options);
 
   const write = async (wanted: Operation) => {
-    // A stored response has no plan, so a mutation that is measured gets no key.
-    const attempt = options.explain ? undefined : attemptFor(tab, meant, wanted);
-    const sent = attempt?.sent ?? wanted;
-    const keyed = attempt ? { 'idempotency-key': attempt.key, ...headers } : headers;
+    const earlier = earlierAttempt(tab, meant);
+    const newKey = options.explain && !hasOwnKey(tab) ? undefined : newId();
+    const attempt = earlier ?? { meaning: meaningOf(operation), key: newKey, sent: wanted };
+    unanswered.set(tab.id, attempt);
+
+    const { key, sent } = attempt;
+    const keyed = key ? { 'idempotency-key': key, ...headers } : headers;
     const reply = await executeAsOf({ ...sent, headers: keyed }, moment, options);
-    if (isConclusive(reply.body)) unanswered.delete(tab.id);
+    if (!mayBeWritten(reply.body, { isRetry: earlier !== undefined })) unanswered.delete(tab.id);
     // Places in another text would mark the wrong lines of the editor.
     if (sent.query !== tab.query) for (const fault of reply.body.errors ?? []) fault.locations = undefined;
     return reply;
@@ -241,11 +258,13 @@ export async function explain(cursor: number, measured: boolean): Promise<void> 
   const moment = asOf.value;
   await alone(tab, measured && meant.kind === 'mutation' ? IN_DOUBT : undefined, async signal => {
     const before = outcomes.value.get(tab.id);
-    const reply = await send(tab, meant, { signal, explain: measured ? 'analyze' : 'plan' });
+    const { reply, replay } = measured
+      ? await sendOrReplay(tab, meant, { signal, explain: 'analyze' })
+      : { reply: await send(tab, meant, { signal, explain: 'plan' }) };
     const plan = { subject, nodes: reply.body.extensions?.plan, measured, faults: reply.body.errors };
     // An estimate runs nothing, so what was answered before still stands, and so does a doubt.
     if (!measured && before?.isInDoubt) return { ...before, plan };
-    if (measured || plan.faults) return { reply, moment, plan };
+    if (measured || plan.faults) return { reply, replay, moment, plan };
     return { reply: before?.reply, replay: before?.replay, moment: before?.moment, plan };
   });
 }
