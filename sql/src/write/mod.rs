@@ -109,8 +109,10 @@ impl Write {
         read.extend(assigned.into_iter().flat_map(Assignments::columns));
         let is_used = |at: &usize| read.contains(at) || referenced.contains(&table.columns[*at].sql.name);
         query.narrow(|at| {
+            // The columns of `FROM` or `USING` follow those of the table.
+            let Some(column) = table.columns.get(at) else { return true };
             // References and embedded values are written as a whole.
-            let is_whole_field = matches!(&table.columns[at].start, Start::Field(path) if path.len() == 1);
+            let is_whole_field = matches!(&column.start, Start::Field(path) if path.len() == 1);
             !is_whole_field || is_used(&at) || table.foreign_key(at).is_some_and(|key| key.columns.iter().any(is_used))
         });
         Ok(())

@@ -30,6 +30,17 @@ fn subqueries_read_the_tables_as_they_were_before_their_statement() {
 }
 
 #[test]
+fn a_write_reads_the_columns_of_the_tables_that_it_joins() {
+    let server = SqlServer::start();
+    let mut session = server.session(ACCOUNTS);
+    session.run("CREATE TABLE moves (account int, amount int); INSERT INTO moves VALUES (1, 5), (1, 5), (2, 7)");
+
+    assert_eq!(session.run("UPDATE accounts SET balance = amount FROM moves WHERE account = id"), "UPDATE 2");
+    assert_eq!(session.rows("DELETE FROM accounts USING moves WHERE account = id AND id = 2 RETURNING amount"), "7");
+    assert_eq!(session.rows(BALANCES), "1|5 3|100");
+}
+
+#[test]
 fn writes_in_with_run_once_and_share_only_their_returned_rows() {
     let server = SqlServer::start();
     let mut session = server.session(ACCOUNTS);
