@@ -302,6 +302,22 @@ describe('interruptions', () => {
     await page.getByText('The variables are not valid JSON').waitFor();
   });
 
+  test('a warning offers its index only while the tab holds the operation that it is about', async () => {
+    const scan = 'query Scan { notes(first: 2, where: { text: { eq: "Scan" } }) { nodes { id } } }';
+    await openCreate('Scan');
+    await write(page, 'Operation', `query Other { notes(first: 1) { nodes { id } } }\n${scan}`);
+    await page.keyboard.press('Control+Enter');
+    await button('Add index').waitFor();
+    await page.keyboard.press('Control+Home');
+    await button('Add index').waitFor({ state: 'detached', timeout: 3_000 });
+
+    await write(page, 'Operation', scan);
+    await button('Format').click();
+    await button('Add index').waitFor();
+    await write(page, 'Operation', 'query Scan { notes(first: 1) { nodes { id } } }');
+    await button('Add index').waitFor({ state: 'detached', timeout: 3_000 });
+  });
+
   test('a mutation that is typed while an index is built does not run', async t => {
     const { sdl } = (await server.admin('{ schema { sdl } }')).schema;
     t.after(() => server.apply(sdl));

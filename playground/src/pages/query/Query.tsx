@@ -47,7 +47,7 @@ import { type Actions, Operation } from './Operation';
 import { type Meant, operationAt } from './operation';
 import { addIndexes } from './quicken';
 import { Result } from './Result';
-import { cancel, explain, followMoment, outcomeOf, run, running } from './run';
+import { cancel, explain, followMoment, operationOf, outcomeOf, run, running } from './run';
 import { tourOf, wantedStep } from './tours';
 import './query.css';
 
@@ -159,6 +159,7 @@ export default function Query() {
         <Result
           key={tab.id}
           outcome={outcome}
+          operation={operationOf(tab, meant)}
           writes={meant.kind === 'mutation'}
           view={view}
           onView={onView}

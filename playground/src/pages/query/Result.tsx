@@ -1,7 +1,7 @@
 //! What came of an operation: as JSON, as a table, as its plan. Errors lead to their place.
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import { type Reply, type Timing, warningsOf } from '../../api/http';
+import { type Operation, type Reply, type Timing, warningsOf } from '../../api/http';
 import { replaceDocument, reveal } from '../../editor/create';
 import { resultLanguage } from '../../editor/result';
 import { indent, placeOf, type Room } from '../../json';
@@ -18,10 +18,12 @@ import { Time } from '../../ui/Time';
 import { toast } from '../../ui/Toast';
 import { useLoaded } from '../../ui/useLoaded';
 import { count, duration, size } from '../../words';
+import { withAsOf } from '../past/as-of';
 import { TimeTravelButton } from '../past/TimeTravel';
 import { Console } from './Console';
 import { Faults } from './Faults';
 import { listsOf } from './lists';
+import { meaningOf } from './operation';
 import { PlanView, Warnings } from './Plan';
 import { missesIndex } from './quicken';
 import { type Outcome, running } from './run';
@@ -36,6 +38,8 @@ const ICONS = { copy: 'M7 7h10v10H7zM13 7V3H3v10h4', download: 'M10 3v10M6 9l4 4
 
 interface Props {
   outcome?: Outcome;
+  /** The one under the cursor, which may have changed since the outcome. */
+  operation: Operation;
   writes: boolean;
   view: string;
   onView(view: string): void;
@@ -45,7 +49,7 @@ interface Props {
   onPlace(line: number, column: number): void;
 }
 
-export function Result({ outcome, writes, view, onView, explain, quicken, onPlace }: Props) {
+export function Result({ outcome, operation, writes, view, onView, explain, quicken, onPlace }: Props) {
   const editor = useEditor();
   const reply = outcome?.reply;
   const tooLarge = (reply?.bytes ?? 0) > SHOWN_BYTES_MAX;
@@ -84,7 +88,7 @@ export function Result({ outcome, writes, view, onView, explain, quicken, onPlac
           {outcome.replay}
         </p>
       )}
-      {view !== 'Plan' && <ReplyWarnings reply={reply} quicken={quicken} />}
+      {view !== 'Plan' && <ReplyWarnings outcome={outcome} operation={operation} quicken={quicken} />}
       {tooLarge && view !== 'Plan' && (
         <p class="note warn-note">
           The result has {size(reply?.bytes ?? 0)}.{' '}
@@ -127,7 +131,8 @@ function Takeaway({ reply, text }: { reply: Reply; text: string }) {
   );
 }
 
-function ReplyWarnings({ reply, quicken }: { reply?: Reply; quicken(): void }) {
+function ReplyWarnings({ outcome, operation, quicken }: Pick<Props, 'outcome' | 'operation' | 'quicken'>) {
+  const reply = outcome?.reply;
   const warnings = warningsOf(reply?.body.extensions);
   // Only the plan says whether an index would help, and only admins get one.
   const { value: helped } = useLoaded(
@@ -135,7 +140,12 @@ function ReplyWarnings({ reply, quicken }: { reply?: Reply; quicken(): void }) {
       reply && warnings.length > 0 && isAdmin.value && (await missesIndex(reply.operation)) ? reply : undefined,
     [reply],
   );
-  return <Warnings warnings={warnings} quicken={helped === reply ? quicken : undefined} />;
+  // The index is built for the operation under the cursor, so the warnings must be about that one.
+  const mayAddIndex =
+    reply &&
+    helped === reply &&
+    meaningOf(reply.operation) === meaningOf({ ...operation, query: withAsOf(operation, outcome.moment).query });
+  return <Warnings warnings={warnings} quicken={mayAddIndex ? quicken : undefined} />;
 }
 
 function Table({ reply }: { reply?: Reply }) {

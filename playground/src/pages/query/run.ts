@@ -67,7 +67,7 @@ export function cancel(): void {
   outcomes.value.get(activeTab()?.id ?? '')?.feed?.stop();
 }
 
-const operationOf = ({ query, variables }: Tab, { name }: Meant): Operation => ({
+export const operationOf = ({ query, variables }: Tab, { name }: Meant): Operation => ({
   query,
   variables,
   operationName: name,
