@@ -70,8 +70,10 @@ describe('data', () => {
     await bob.waitFor({ state: 'detached' });
     await page.getByRole('button', { name: 'Use in my app' }).click();
     await page.getByRole('tab', { name: 'SQL' }).click();
-    await page.getByText('Open in the SQL console').click();
-    await page.locator('.cm-content', { hasText: "'x-17'" }).waitFor();
+    await page.getByRole('region', { name: 'Snippet' }).getByText("'x-17'").waitFor();
+    assert.equal(await page.getByText('Open in the SQL console').count(), 0, 'the console stores its text');
+    await page.keyboard.press('Escape');
+    await page.getByRole('link', { name: 'Live' }).click();
     await page.goBack();
     await page.locator('.filter-chip', { hasText: 'x-17' }).waitFor();
     await page.reload();
@@ -83,6 +85,10 @@ describe('data', () => {
     await page.getByRole('button', { name: 'Clear' }).click();
     await filterBy('{ name: { eq: "Ann" } }');
     await page.waitForURL(/where=.*Ann/);
+    await page.getByRole('button', { name: 'Use in my app' }).click();
+    await page.getByRole('tab', { name: 'SQL' }).click();
+    await page.getByText('Open in the SQL console').click();
+    await page.locator('.cm-content', { hasText: "'Ann'" }).waitFor();
     await page.evaluate(() => location.assign('#/data/Visit'));
     await page.getByPlaceholder('Search visits').waitFor();
     await filterBy('{ patient: { ssn: { eq: "x-17" } } }');

@@ -54,7 +54,14 @@ function attempt<T>(work: () => T): T | NoSnippet {
   }
 }
 
-export default function UseInApp({ operation, onClose }: { operation: Operation; onClose(): void }) {
+interface Props {
+  operation: Operation;
+  /** It may hold an encrypted value. The SQL console stores its text in the browser, so it must not get the snippet. */
+  isSecret?: boolean;
+  onClose(): void;
+}
+
+export default function UseInApp({ operation, isSecret, onClose }: Props) {
   const [language, setLanguage] = useState(lastLanguage);
   lastLanguage = language;
   const request = useMemo(
@@ -86,7 +93,7 @@ export default function UseInApp({ operation, onClose }: { operation: Operation;
         {request instanceof NoSnippet ? (
           <Missing title="Nothing to show yet" reason={request.message} />
         ) : language === 'SQL' ? (
-          <Sql request={request} />
+          <Sql request={request} isSecret={isSecret} />
         ) : (
           <Http request={request} language={language} />
         )}
@@ -120,7 +127,7 @@ function Http({ request, language }: { request: AppRequest; language: Exclude<La
   );
 }
 
-function Sql({ request }: { request: AppRequest }) {
+function Sql({ request, isSecret }: { request: AppRequest; isSecret?: boolean }) {
   const { value, error } = useLoaded(
     async () => isAdmin.value && Promise.all([loadSqlCatalog(), declaredSchema()]),
     [schema.value],
@@ -149,6 +156,7 @@ function Sql({ request }: { request: AppRequest }) {
       <Code
         request={request}
         language="SQL"
+        opensInConsole={!isSecret}
         snippet={snippet instanceof NoSnippet || !address ? snippet : { ...snippet, setup }}
       />
     </>
@@ -170,9 +178,10 @@ interface CodeProps {
   request: AppRequest;
   language: Language;
   snippet: Snippet | NoSnippet;
+  opensInConsole?: boolean;
 }
 
-function Code({ request, language, snippet }: CodeProps) {
+function Code({ request, language, snippet, opensInConsole }: CodeProps) {
   if (snippet instanceof NoSnippet) return <Missing title={`No exact form in ${language}`} reason={snippet.message} />;
   const { code, setup } = snippet;
   const notes = [...request.notes, ...snippet.notes, ...accessNotes(request, language)];
@@ -181,7 +190,7 @@ function Code({ request, language, snippet }: CodeProps) {
       <section class="use-code">
         <header>
           <h3 class="grow">{language}</h3>
-          {language === 'SQL' && (
+          {opensInConsole && (
             <button type="button" class="link use-link" onClick={() => go('sql', '', conceal({ text: code }))}>
               Open in the SQL console
             </button>

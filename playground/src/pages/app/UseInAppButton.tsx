@@ -13,6 +13,8 @@ interface Props {
   /** The argument `search`, with its name. */
   search?: string;
   sort?: { field: string; descending: boolean };
+  /** The filter or the search may hold an encrypted value. */
+  isSecret?: boolean;
   class?: string;
 }
 
@@ -41,7 +43,9 @@ export function UseInAppButton(props: Props) {
       <button type="button" class={props.class ?? 'ghost'} aria-haspopup="dialog" onClick={open}>
         Use in my app
       </button>
-      {operation && <UseInApp operation={operation} onClose={() => setOperation(undefined)} />}
+      {operation && (
+        <UseInApp operation={operation} isSecret={props.isSecret} onClose={() => setOperation(undefined)} />
+      )}
     </>
   );
 }

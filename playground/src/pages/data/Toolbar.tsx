@@ -16,7 +16,7 @@ import { type Condition, conditionOf, exampleOf, subjectsOf, wordsOf } from './c
 import { Filter } from './Filter';
 import { layoutOf } from './layout';
 import { isNarrowed, searchArgument } from './read';
-import { type Query, show } from './view';
+import { isSecret, type Query, show } from './view';
 
 interface Props {
   collection: Collection;
@@ -112,6 +112,7 @@ export function Toolbar({ collection, query, view, open, create }: Props) {
             filter={view.filter}
             search={view.search && searchArgument(view.search)}
             sort={view.sort}
+            isSecret={isSecret(collection, query)}
           />
           <TimeTravelButton />
           {create && (

@@ -47,7 +47,7 @@ export function narrowed(where: string, condition: string): string {
 const currentQuery = (): Query => queryOf(parse(location.hash).parameters);
 
 /** Only admins can read the declared schema. Without it, any field may be encrypted. */
-function isSecret({ name }: Collection, { where, search }: Query): boolean {
+export function isSecret({ name }: Collection, { where, search }: Query): boolean {
   if (where.trim() === '' && search.trim() === '') return false;
   if (declared.value === '' || namesEncrypted(declared.value, where)) return true;
   const hasFreeText = search.trim() !== '' || !clausesOf(where);

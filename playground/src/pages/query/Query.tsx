@@ -192,7 +192,7 @@ export default function Query() {
       {tourOf(collections.value) && <Tour run={actions.run} showSnippets={actions.showSnippets} />}
       <Split id="query" panes={panes} shown={pane} onShow={setPane} />
       {naming !== undefined && <SaveDialog name={naming} onClose={() => setNaming(undefined)} />}
-      {snippets && <UseInApp operation={snippets} onClose={() => setSnippets(undefined)} />}
+      {snippets && <UseInApp operation={snippets} isSecret={tab.isSecret} onClose={() => setSnippets(undefined)} />}
     </div>
   );
 }
