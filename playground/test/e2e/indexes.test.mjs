@@ -63,6 +63,30 @@ describe('indexes', () => {
     });
   }
 
+  test('the operations of one tab are counted and explained separately', async () => {
+    const { page, context } = await open(chrome, server);
+    await shows(page, 'Operation', 'nodes');
+    await write(
+      page,
+      'Operation',
+      'query One { one: __typename }\nquery Two { customers(first: 1) { nodes { name } } }',
+    );
+    await page.keyboard.press('Control+Enter');
+    await shows(page, 'Result', 'Ada');
+    await page.keyboard.press('Control+Home');
+    await page.keyboard.press('Control+Enter');
+    await shows(page, 'Result', '"one"');
+
+    await page.getByRole('link', { name: 'Indexes' }).click();
+    await page.getByRole('tab', { name: 'This browser' }).click();
+    const listed = page.locator('.slow > .grow');
+    await listed.first().waitFor();
+    assert.deepEqual((await listed.allTextContents()).sort(), ['One 1 run', 'Two 1 run']);
+    await page.locator('.slow', { hasText: 'Two' }).getByRole('button', { name: 'Explain' }).click();
+    await page.getByRole('table', { name: 'Plan' }).waitFor();
+    await context.close();
+  });
+
   test("counts follow another client's writes, here and on the Databases page", async () => {
     const { page, context } = await open(chrome, server, { hash: '#/databases' });
     await page.clock.install();

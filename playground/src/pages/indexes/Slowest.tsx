@@ -4,6 +4,7 @@ import { useMemo } from 'preact/hooks';
 import { href } from '../../router';
 import { runs } from '../../state/history';
 import { counted, duration } from '../../words';
+import { operationAt } from '../query/operation';
 import { explanationOf } from './Explained';
 import { type Listed, Operations } from './Operations';
 import { type SlowRun, slowest } from './slow';
@@ -28,7 +29,8 @@ function listed({ run: { id, name, query, variables, millis }, calls }: SlowRun)
     name,
     figures: counted(calls, 'run'),
     took: duration(millis),
-    explain: () => explanationOf({ query, variables }),
+    // An anonymous operation is listed under the name of its first field.
+    explain: () => explanationOf({ query, variables, operationName: operationAt(query, 0).name && name }),
     content: { query, variables },
   };
 }

@@ -10,14 +10,15 @@ export interface SlowRun {
   calls: number;
 }
 
-/** GraphQL operations that succeeded, slowest first; the same text counts as one. */
+/** GraphQL operations that succeeded, slowest first; runs with the same text and name count as one. */
 export function slowest(runs: readonly Run[]): SlowRun[] {
   const found = new Map<string, SlowRun>();
   for (const run of runs) {
     if (!run.ok || languageOf(run) !== 'graphql') continue;
-    const before = found.get(run.query);
+    const key = `${run.name} ${run.query}`;
+    const before = found.get(key);
     const slower = before && before.run.millis >= run.millis ? before.run : run;
-    found.set(run.query, { run: slower, calls: (before?.calls ?? 0) + 1 });
+    found.set(key, { run: slower, calls: (before?.calls ?? 0) + 1 });
   }
   return [...found.values()].sort((a, b) => b.run.millis - a.run.millis).slice(0, SHOWN_MAX);
 }
