@@ -183,6 +183,8 @@ impl<T: Send + 'static> Wake for Shared<T> {
 #[cfg(test)]
 mod tests {
     use crate::runtime::{isolate, offload, sleep, timeout};
+    use std::future::poll_fn;
+    use std::pin::Pin;
     use std::sync::mpsc::channel;
     use std::thread::{ThreadId, current};
     use std::time::Duration;
@@ -240,7 +242,7 @@ mod tests {
     #[tokio::test]
     async fn a_caller_leaves_a_request_that_another_thread_runs_and_that_thread_drops_it() {
         for _ in 0..TRIES_MAX {
-            let (started, has_started) = oneshot::channel();
+            let (started, mut has_started) = oneshot::channel();
             let (resume, resumed) = channel::<()>();
             let (alive, is_dropped) = oneshot::channel::<()>();
             let request = async move {
@@ -253,11 +255,14 @@ mod tests {
                 sleep(10 * LIMIT).await;
             };
 
-            let is_elsewhere = tokio::select! {
-                biased;
-                () = offload(Duration::ZERO, Box::pin(request)) => unreachable!("the request sleeps"),
-                is_elsewhere = has_started => is_elsewhere.unwrap(),
-            };
+            let mut call = Box::pin(offload(Duration::ZERO, Box::pin(request)));
+            let until_started = poll_fn(|context| {
+                assert!(call.as_mut().poll(context).is_pending(), "the request sleeps");
+                Pin::new(&mut has_started).poll(context)
+            });
+            let is_elsewhere = until_started.await.unwrap();
+            drop(call);
+
             if is_elsewhere {
                 resume.send(()).unwrap();
                 timeout(LIMIT, is_dropped).await.unwrap().unwrap_err();
