@@ -68,14 +68,17 @@ impl ReadSet {
     /// Records a point read.
     pub fn key(&mut self, space: Space, key: &Key) {
         let reads = &mut self.spaces[space_index(space)];
-        if reads.keys.last() != Some(key) {
-            reads.keys.push(key.clone());
-            if reads.keys.len() > KEYS_MAX {
-                reads.normalize();
-                // Keeping half of the capacity free amortizes the cost of normalizing.
-                reads.widen_keys(KEYS_MAX / 2);
-            }
+        if reads.keys.last() == Some(key) {
+            return;
         }
+
+        // Before the push, which would double the list's memory.
+        if reads.keys.len() >= KEYS_MAX {
+            reads.normalize();
+            // Keeping half of the capacity free amortizes the cost of normalizing.
+            reads.widen_keys(KEYS_MAX / 2);
+        }
+        reads.keys.push(key.clone());
     }
 
     /// Records a read of the existence and some fields of a document.
@@ -117,11 +120,11 @@ impl ReadSet {
             return;
         }
         let reads = &mut self.spaces[space_index(space)];
-        reads.ranges.push(range);
-        if reads.ranges.len() > RANGES_MAX {
+        if reads.ranges.len() >= RANGES_MAX {
             reads.normalize();
             reads.widen_ranges(RANGES_MAX / 2);
         }
+        reads.ranges.push(range);
     }
 
     /// The keys that were looked up in a space, and the ranges that were scanned. Both may repeat. Call
