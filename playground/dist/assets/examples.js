@@ -1,4 +1,4 @@
-import{O as e,i}from"./graphql.js";import{A as n,Cr as r,In as t,Jn as a,Jt as o,M as s,k as c,xr as l}from"./app.js";import{L as u}from"./Query.js";var d=`updateProduct(by: { sku: "ZZ-14" }, increment: { stock: -1 })`,f={Ada:`ada@example.com`,Bob:`bob@example.com`},p=`water the fern`,m=20095,h=`annika.behrens@example.com`,g=(e,i)=>({name:e,field:`updateOrder(by: { number: ${m} }, data: { status: ${i} })`,selection:`{ order { id } }`}),_=(e,i)=>`  ${e.toLowerCase()}: upsertUser(
+import{O as e,i}from"./graphql.js";import{A as n,Cr as r,In as t,Jn as a,Jt as o,M as s,k as c,xr as l}from"./app.js";import{R as u}from"./Query.js";var d=`updateProduct(by: { sku: "ZZ-14" }, increment: { stock: -1 })`,f={Ada:`ada@example.com`,Bob:`bob@example.com`},p=`water the fern`,m=20095,h=`annika.behrens@example.com`,g=(e,i)=>({name:e,field:`updateOrder(by: { number: ${m} }, data: { status: ${i} })`,selection:`{ order { id } }`}),_=(e,i)=>`  ${e.toLowerCase()}: upsertUser(
     by: { email: "${f[e]}" }
     create: {
       email: "${f[e]}"

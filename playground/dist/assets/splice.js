@@ -1,4 +1,4 @@
-import{pt as e}from"./Query.js";var t=e=>e.loc,n=e=>t(e).source.body.slice(t(e).start,t(e).end),r=e=>JSON.stringify(e),i=(e,t)=>({from:e,to:e,text:t});function a(e){let t=0;return e.toSorted((e,t)=>e.from-t.from||Number(e.to>e.from)-Number(t.to>t.from)).map(({from:e,to:n,text:r})=>{let i=Math.max(e,t);return t=Math.max(n,i),{from:i,to:t,text:r}})}function o(e,t){let n=``,r=0;for(let{from:i,to:o,text:s}of a(t))n+=e.slice(r,i)+s,r=o;return n+e.slice(r)}var s=(e,r)=>n(e)===r?[]:[{from:t(e).start,to:t(e).end,text:r}],c=e=>e.includes(`\r
+import{mt as e}from"./Query.js";var t=e=>e.loc,n=e=>t(e).source.body.slice(t(e).start,t(e).end),r=e=>JSON.stringify(e),i=(e,t)=>({from:e,to:e,text:t});function a(e){let t=0;return e.toSorted((e,t)=>e.from-t.from||Number(e.to>e.from)-Number(t.to>t.from)).map(({from:e,to:n,text:r})=>{let i=Math.max(e,t);return t=Math.max(n,i),{from:i,to:t,text:r}})}function o(e,t){let n=``,r=0;for(let{from:i,to:o,text:s}of a(t))n+=e.slice(r,i)+s,r=o;return n+e.slice(r)}var s=(e,r)=>n(e)===r?[]:[{from:t(e).start,to:t(e).end,text:r}],c=e=>e.includes(`\r
 `)?`\r
 `:`
 `;function l(e){let{start:n,end:r,source:i}=t(e),a=i.body.indexOf(`

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
-import { open, SCHEMES, Server, SHOP, shot, shows, write } from './stage.mjs';
+import { open, SCHEMES, Server, SHOP, shot, shows, textOf, write } from './stage.mjs';
 
 describe('indexes', () => {
   let chrome;
@@ -84,6 +84,36 @@ describe('indexes', () => {
     assert.deepEqual((await listed.allTextContents()).sort(), ['One 1 run', 'Two 1 run']);
     await page.locator('.slow', { hasText: 'Two' }).getByRole('button', { name: 'Explain' }).click();
     await page.getByRole('table', { name: 'Plan' }).waitFor();
+    await context.close();
+  });
+
+  test('a listed run shows and opens only the operation that ran', async () => {
+    const { page, context } = await open(chrome, server);
+    const own = 'fragment Named on Customer { name }\n# Reads.\nquery Look { customers { nodes { ...Named } } }';
+    await shows(page, 'Operation', 'nodes');
+    await write(page, 'Operation', `mutation Wipe { deleteCustomers(where: {}) { affectedCount } }\n${own}`);
+    await page.keyboard.press('Control+Enter');
+    await shows(page, 'Result', 'Ada');
+    const assertOpened = async () => {
+      await page.getByRole('tab', { name: 'Look', selected: true }).waitFor({ timeout: 3_000 });
+      await shows(page, 'Operation', 'query Look');
+      assert.doesNotMatch(await textOf(page, 'Operation'), /Wipe/);
+    };
+
+    await page.getByRole('tab', { name: 'History' }).click();
+    const entry = page.getByRole('list', { name: 'Recent runs' }).locator('.open');
+    assert.doesNotMatch(await entry.textContent(), /deleteCustomers/);
+    await entry.click();
+    await assertOpened();
+    assert.equal(await textOf(page, 'Operation'), own);
+
+    for (const name of ['This browser', 'This server']) {
+      await page.getByRole('button', { name: 'Close Look' }).click();
+      await page.getByRole('link', { name: 'Indexes' }).click();
+      await page.getByRole('tab', { name }).click();
+      await page.locator('.slow', { hasText: /^Look/ }).getByRole('button', { name: 'Open' }).click();
+      await assertOpened();
+    }
     await context.close();
   });
 

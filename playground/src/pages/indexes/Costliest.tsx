@@ -6,6 +6,7 @@ import { costliestOperations, type OperationCost } from '../../api/admin';
 import { messageOf } from '../../api/errors';
 import { href } from '../../router';
 import { returned } from '../../state/server';
+import { isolate } from '../query/operation';
 import { millis, nameOf, summary, wanted } from './costly';
 import { type Explanation, explanationOf } from './Explained';
 import { type Listed, Operations } from './Operations';
@@ -51,14 +52,15 @@ export function Costliest() {
 
 function listed(cost: OperationCost): Listed {
   const { document, operationName, cut, totalMicros } = cost;
+  const query = isolate(document, operationName ?? undefined);
   return {
     id: `${operationName} ${document}`,
     name: nameOf(cost),
     figures: summary(cost),
     took: millis(totalMicros),
-    text: document,
+    text: query,
     explain: () => explained(cost),
-    content: cut ? undefined : { query: document, variables: '' },
+    content: cut ? undefined : { query, variables: '' },
   };
 }
 

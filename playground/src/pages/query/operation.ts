@@ -33,6 +33,21 @@ export function meaningOf({ query, operationName = '', variables }: Operation): 
   }
 }
 
+/** An operation with its fragments, as they were written, and without the other operations of its text. */
+export function isolate(text: string, name?: string): string {
+  try {
+    const document = parse(text);
+    const own = name ? separateOperations(document)[name]?.definitions : undefined;
+    const all = document.definitions;
+    if (!own || own.length === all.length) return text;
+    // A definition keeps the comments above it.
+    const parts = all.map((one, at) => (own.includes(one) ? text.slice(all[at - 1]?.loc?.end, one.loc?.end) : ''));
+    return parts.join('').trim();
+  } catch {
+    return text;
+  }
+}
+
 /** The name of an operation's first root field, through aliases and fragments. Undefined if the text does not parse. */
 export function rootFieldOf(text: string, operationName?: string): string | undefined {
   try {

@@ -11,7 +11,7 @@ import { activeTab, headersOf, type Tab, titleOf } from '../../state/tabs';
 import { Feed } from '../live/feed';
 import { executeAsOf, serverState } from '../past/as-of';
 import { parseHeaders } from './headers';
-import { type Meant, meaningOf, operationAt } from './operation';
+import { isolate, type Meant, meaningOf, operationAt } from './operation';
 
 export interface Plan {
   /** The `subjectOf` that it was made for. */
@@ -191,7 +191,7 @@ export async function run(cursor: number): Promise<void> {
     const fault = reply.body.errors?.[0];
     await record({
       name: meant.name ?? titleOf(tab.query),
-      query: tab.query,
+      query: isolate(tab.query, meant.name),
       variables: tab.variables,
       millis: reply.millis,
       ok: fault === undefined,
