@@ -15,7 +15,7 @@ import {
   stateExtensions,
   updateSchema,
 } from 'cm6-graphql';
-import { type GraphQLSchema, parse, print } from 'graphql';
+import type { GraphQLSchema } from 'graphql';
 import { isAsked } from './ask';
 import { fillAt } from './fill';
 import { hover } from './hover';
@@ -98,6 +98,3 @@ function offerFill(context: CompletionContext): CompletionResult | null {
   if (fillAt(schema, state.doc.toString(), pos).length === 0) return null;
   return { from: pos, options: [{ label: 'all fields', detail: 'fill', boost: 99, apply: view => void fill(view) }] };
 }
-
-/** The text, printed as graphql-js prints it. Fails when it does not parse. */
-export const format = (text: string): string => `${print(parse(text))}\n`;

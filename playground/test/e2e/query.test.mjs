@@ -285,6 +285,27 @@ describe('query', () => {
     await context.close();
   });
 
+  test('Format keeps the comments, and the cursor in its operation', async () => {
+    const { page, context } = await inNewTab();
+    await write(page, 'Operation', 'mutation Wipe { __typename }\n# Counts.\nquery See { customers { totalCount } }');
+    await page.keyboard.press('ArrowLeft');
+    await page.getByRole('button', { name: 'Format' }).click();
+    await page.locator('.actions .run').click();
+    await shows(page, 'Result', 'data');
+    assert.match(await textOf(page, 'Result'), /totalCount/);
+    assert.match(await textOf(page, 'Operation'), /\n# Counts\.\nquery See \{\n/);
+    await context.close();
+  });
+
+  test('Format keeps the comments of the schema', async () => {
+    const { page, context } = await open(chrome, server, { hash: '#/schema' });
+    await page.getByRole('tab', { name: 'Text' }).click();
+    await write(page, 'Schema', '# Kept.\ntype Note @collection { id: ID! # The key.\n}');
+    await page.getByRole('button', { name: 'Format' }).click();
+    assert.equal(await textOf(page, 'Schema'), '# Kept.\ntype Note @collection {\n  id: ID! # The key.\n}\n');
+    await context.close();
+  });
+
   test('a link carries the operation in its fragment, opens a tab of its own, and the server never sees it', async () => {
     const watched = await ready();
     const { page } = watched;

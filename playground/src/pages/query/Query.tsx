@@ -5,8 +5,9 @@ import { database, homeOf } from '../../api/connection';
 import { messageOf } from '../../api/errors';
 import type { Operation as Request } from '../../api/http';
 import { sampleOf } from '../../collection';
-import { offsetOf, replaceDocument, reveal } from '../../editor/create';
-import { fill, format } from '../../editor/graphql';
+import { offsetOf, reveal } from '../../editor/create';
+import { format } from '../../editor/format';
+import { fill } from '../../editor/graphql';
 import { replace, route } from '../../router';
 import { isKey, isWriting, SHORTCUTS } from '../../shortcuts';
 import { loadHistory } from '../../state/history';
@@ -88,7 +89,7 @@ export default function Query() {
     },
     format: () => {
       try {
-        if (editor.current) replaceDocument(editor.current, format(editor.current.state.doc.toString()));
+        if (editor.current) format(editor.current);
       } catch (error) {
         toast(`Cannot format the operation: ${messageOf(error)}`);
       }

@@ -4,8 +4,8 @@ import { EditorView } from '@codemirror/view';
 import { useEffect, useMemo } from 'preact/hooks';
 import { isOfModule } from '../../api/admin';
 import { compareWith } from '../../editor/compare';
-import { offsetOf, replaceDocument, reveal } from '../../editor/create';
-import { format } from '../../editor/graphql';
+import { offsetOf, reveal } from '../../editor/create';
+import { format } from '../../editor/format';
 import { sdlLanguage } from '../../editor/sdl';
 import { SHORTCUTS } from '../../shortcuts';
 import { Editor, type EditorRef } from '../../ui/Editor';
@@ -73,7 +73,7 @@ export function Comparison() {
 export function formatText(view: EditorView | undefined): void {
   if (!view) return;
   try {
-    replaceDocument(view, format(view.state.doc.toString()));
+    format(view);
   } catch {
     toast('Fix the errors before formatting.');
   }
