@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
 import { psql, shell } from './runners.mjs';
-import { IS_LONG, open, shot, shows, startDemo, textOf, write } from './stage.mjs';
+import { downloadOf, IS_LONG, open, shot, shows, startDemo, textOf, write } from './stage.mjs';
 
 const LOOKS = [
   { scheme: 'dark', width: 1440 },
@@ -214,6 +214,16 @@ for (const { scheme, width } of LOOKS) {
       await button('Run and write').click();
       await cell('<b>done</b>').waitFor();
       assert.equal(await stock(), 7);
+    });
+
+    test('the CSV file of a SQL result has the names of its columns', async () => {
+      await go('#/sql');
+      await pane('Console');
+      await write(page, 'SQL', 'SELECT 1 AS "Price, in €", 2 AS "=2", 3');
+      await page.keyboard.press('Control+Enter');
+      await page.getByRole('columnheader', { name: 'Price, in €' }).waitFor();
+      const file = await downloadOf(page, () => button('Download CSV').click());
+      assert.equal(file.trim(), `"Price, in €",'=2,?column?\r\n1,2,3`);
     });
 
     test('entries of a bucket are live, and are written only if valid and unchanged', async () => {

@@ -60,7 +60,7 @@ export function toCsv(
   const stored = [...columns].filter(([, holds]) => holds.isStored).map(([name]) => name);
   const present = rows.length > 0 ? [...new Set(rows.flatMap(row => [...row.keys()]))] : stored;
   const names = order?.filter(name => present.includes(name) || stored.includes(name)) ?? present;
-  // A column of keys is called as `team.slug`. No title begins like a formula: all are made of GraphQL names.
+  // A column of keys is called as `team.slug`.
   const titles = names.map(name => {
     const declared = columns.get(name)?.key;
     // The lines know best which key the server took.
@@ -69,9 +69,10 @@ export function toCsv(
     return key ? `${name}.${key}` : name;
   });
   const sheet = { table, titles: new Set(titles.map(title => title.toLowerCase())) };
+  const head = titles.map(title => cell(JSON.stringify(title), {}, { table, titles: new Set() }));
   const cells = rows
     .map(row => names.map(name => cell(row.get(name), columns.get(name) ?? {}, sheet)))
     // An import skips a line of empty cells.
     .map(row => (row.length > 0 && row.join('') === '' ? row.with(0, NULL) : row));
-  return (table === 'spreadsheet' ? BYTE_ORDER_MARK : '') + [titles, ...cells].map(row => `${row}\r\n`).join('');
+  return (table === 'spreadsheet' ? BYTE_ORDER_MARK : '') + [head, ...cells].map(row => `${row}\r\n`).join('');
 }

@@ -151,8 +151,7 @@ function Rows({ result }: { result: SqlResult }) {
 function download({ columns, rows }: SqlResult): void {
   const holds = new Map<string, { isNumber: boolean; isStored: boolean }>();
   for (const { name, type } of columns ?? []) {
-    // The writer of CSV takes titles for plain names.
-    let title = name.replace(/[^\p{L}\p{N}_]/gu, '_');
+    let title = name;
     while (holds.has(title)) title += '_';
     holds.set(title, { isNumber: isNumber(type), isStored: true });
   }
