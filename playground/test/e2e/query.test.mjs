@@ -306,6 +306,24 @@ describe('query', () => {
     await context.close();
   });
 
+  test('History lists an anonymous operation alone, under the name of its first field', async () => {
+    const { page, context } = await ready();
+    await page.getByRole('tab', { name: 'History' }).click();
+    const entries = page.getByRole('list', { name: 'Recent runs' }).locator('.open');
+    const texts = [
+      'mutation Wipe { __typename }\n{ orders { totalCount } }\n{ customers { totalCount } }',
+      'fragment Named on Customer { name }\n{ customers { nodes { ...Named } } }',
+    ];
+    for (const [at, text] of texts.entries()) {
+      await write(page, 'Operation', text);
+      await page.keyboard.press('Control+Enter');
+      await entries.nth(at).waitFor();
+      assert.match(await entries.first().locator('b').textContent(), / customers$/);
+      assert.doesNotMatch(await entries.first().textContent(), /__typename|orders/);
+    }
+    await context.close();
+  });
+
   test('a link carries the operation in its fragment, opens a tab of its own, and the server never sees it', async () => {
     const watched = await ready();
     const { page } = watched;

@@ -52,7 +52,7 @@ export function Costliest() {
 
 function listed(cost: OperationCost): Listed {
   const { document, operationName, cut, totalMicros } = cost;
-  const query = isolate(document, operationName ?? undefined);
+  const query = isolate(document, { name: operationName ?? undefined });
   return {
     id: `${operationName} ${document}`,
     name: nameOf(cost),

@@ -1,6 +1,6 @@
 //! Which operation of a text is meant, and what it does.
 
-import { getOperationAST, Kind, type OperationDefinitionNode, parse, print, separateOperations } from 'graphql';
+import { type DocumentNode, getOperationAST, Kind, parse, print, separateOperations } from 'graphql';
 import type { Operation } from '../../api/http';
 import { parseJson } from '../../json';
 
@@ -11,15 +11,17 @@ export interface Meant {
 
 /** The operation around the cursor, else the first. A text that does not parse is the server's to explain. */
 export function operationAt(text: string, cursor: number): Meant {
-  let operations: OperationDefinitionNode[];
   try {
-    operations = parse(text).definitions.filter(one => one.kind === Kind.OPERATION_DEFINITION);
+    const meant = definitionAt(parse(text), cursor);
+    return { name: meant?.name?.value, kind: meant?.operation ?? 'query' };
   } catch {
     return { kind: (/^\s*(mutation|subscription)\b/.exec(text)?.[1] ?? 'query') as Meant['kind'] };
   }
-  const around = operations.find(one => one.loc && one.loc.start <= cursor && cursor <= one.loc.end);
-  const meant = around ?? operations.find(one => one.loc && cursor <= one.loc.end) ?? operations.at(-1);
-  return { name: meant?.name?.value, kind: meant?.operation ?? 'query' };
+}
+
+function definitionAt({ definitions }: DocumentNode, cursor: number) {
+  const operations = definitions.filter(one => one.kind === Kind.OPERATION_DEFINITION);
+  return operations.find(one => one.loc && cursor <= one.loc.end) ?? operations.at(-1);
 }
 
 /** An operation with its fragments and variables, apart from layout, comments and the other operations of its text. */
@@ -34,11 +36,14 @@ export function meaningOf({ query, operationName = '', variables }: Operation): 
 }
 
 /** An operation with its fragments, as they were written, and without the other operations of its text. */
-export function isolate(text: string, name?: string): string {
+export function isolate(text: string, which: { name?: string } | { cursor: number }): string {
   try {
     const document = parse(text);
-    const own = name ? separateOperations(document)[name]?.definitions : undefined;
     const all = document.definitions;
+    const meant = 'cursor' in which ? definitionAt(document, which.cursor) : getOperationAST(document, which.name);
+    // Several operations may be anonymous.
+    const definitions = all.filter(one => one === meant || one.kind !== Kind.OPERATION_DEFINITION);
+    const own = separateOperations({ ...document, definitions })[meant?.name?.value ?? '']?.definitions;
     if (!own || own.length === all.length) return text;
     // A definition keeps the comments above it.
     const parts = all.map((one, at) => (own.includes(one) ? text.slice(all[at - 1]?.loc?.end, one.loc?.end) : ''));

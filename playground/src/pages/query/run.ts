@@ -11,7 +11,7 @@ import { activeTab, headersOf, type Tab, titleOf } from '../../state/tabs';
 import { Feed } from '../live/feed';
 import { executeAsOf, serverState } from '../past/as-of';
 import { parseHeaders } from './headers';
-import { isolate, type Meant, meaningOf, operationAt } from './operation';
+import { isolate, type Meant, meaningOf, operationAt, rootFieldOf } from './operation';
 
 export interface Plan {
   /** The `subjectOf` that it was made for. */
@@ -189,9 +189,10 @@ export async function run(cursor: number): Promise<void> {
     const { reply, replay } = await sendOrReplay(tab, meant, { signal });
     if (tab.isSecret) return { reply, replay, moment };
     const fault = reply.body.errors?.[0];
+    const query = isolate(tab.query, { cursor });
     await record({
-      name: meant.name ?? titleOf(tab.query),
-      query: isolate(tab.query, meant.name),
+      name: meant.name ?? rootFieldOf(query) ?? titleOf(query),
+      query,
       variables: tab.variables,
       millis: reply.millis,
       ok: fault === undefined,
