@@ -321,3 +321,13 @@ test('an applied rename can be removed', () => {
   expect(withField(sdl, 'A.b', { renamed: false })).toContain('b: Int }');
   expect(withCollection(sdl, 'A', { renamed: false })).toContain('@collection {');
 });
+
+test('what has taken the name of something removed keeps its own data through another rename', () => {
+  const post = (field: string) => `type Post @collection { id: ID! ${field} }`;
+  const replaced = post('title: [String] @rename(from: "tags")');
+  expect(withField(replaced, 'Post.title', { name: 'labels' })).toBe(post('labels: [String] @rename(from: "tags")'));
+  expect(withField(replaced, 'Post.title', { name: 'tags' })).toBe(post('tags: [String]'));
+  expect(withCollection('type User @collection @rename(from: "Post") { id: ID! }', 'User', { name: 'Article' })).toBe(
+    'type Article @collection @rename(from: "Post") { id: ID! }',
+  );
+});

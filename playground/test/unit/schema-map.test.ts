@@ -105,3 +105,16 @@ test('a breaking change is said to keep the data only if no change at its coordi
   expect(affectsOnlyClients(converted, [converted])).toBe(false);
   expect(affectsOnlyClients(renamed, [renamed, converted])).toBe(false);
 });
+
+test('a rename onto a name in use keeps what is renamed, unless the old name is only computed from the new one', () => {
+  const rowsOf = ({ rows }: Card) => rows.map(({ name, state }) => [name, state].filter(Boolean).join(' '));
+  const applied = read('type A @collection { id: ID! } type B @collection { id: ID! price: Float cents: Int }');
+  const draft = read('type A @collection @rename(from: "B") { id: ID! price: Int @rename(from: "cents") }');
+  const { cards } = diagramOf(draft, applied, []);
+  expect(cards.map(card => [card.name, card.appliedName, card.state, rowsOf(card)])).toEqual([
+    ['A', 'B', undefined, ['price']],
+  ]);
+
+  const aliased = read('type A @collection { id: ID! b: Int @rename(from: "a") a: Int @computed(expr: "b") }');
+  expect(diagramOf(aliased, aliased, []).cards.map(rowsOf)).toEqual([['b', 'a']]);
+});

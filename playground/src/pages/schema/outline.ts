@@ -131,6 +131,19 @@ export function wordsOf(directive: ConstDirectiveNode | undefined, name: string)
 export const wordOf = (of: Directed, directive: string, argument: string): string | undefined =>
   wordsOf(directiveOf(of, directive), argument)[0];
 
+/** The applied declaration whose data a declaration keeps. A rename replaces whatever has its new name. */
+function predecessorOf<T extends Directed & { name: string }>(of: T, find: (name: string) => T | undefined) {
+  const [namesake, source] = [find(of.name), find(wordOf(of, 'rename', 'from') ?? '')];
+  // After a rename, a computed field may keep the old name readable.
+  return !source || (namesake && directiveOf(source, 'computed')) ? namesake : source;
+}
+
+export const appliedType = (applied: Outline | undefined, type: DeclaredType): DeclaredType | undefined =>
+  predecessorOf(type, name => applied?.types.get(name));
+
+export const appliedField = (applied: DeclaredType | undefined, field: DeclaredField): DeclaredField | undefined =>
+  predecessorOf(field, name => fieldIn(applied, name));
+
 /** The field on the other side of a relation, if that is declared. */
 export function inverseOf(outline: Outline, owner: string, field: DeclaredField): DeclaredField | undefined {
   const target = outline.types.get(field.type);

@@ -1,8 +1,8 @@
 //! A collection as the values of its form, and those values as changes to the text.
 
 import { Kind } from 'graphql';
-import { type DeclaredType, directiveOf, namesIn, type Outline, wordOf } from '../outline';
-import { appliedName, dropRename, nameProblem, type Problems, renameType } from './names';
+import { appliedType, type DeclaredType, directiveOf, namesIn, type Outline, wordOf } from '../outline';
+import { dropRename, nameProblem, type Problems, renameType } from './names';
 import {
   appendDefinition,
   directiveText,
@@ -108,7 +108,7 @@ export function changeCollection(
     const stays = login !== '' || wordOf(type, 'account', 'subject') !== undefined;
     splices.push(...setDirective(type, 'account', stays ? { login: login ? quoted(login) : undefined } : undefined));
   }
-  return [...splices, ...renameType(outline, type, name, appliedName(type, [...(applied?.types.keys() ?? [])]))];
+  return [...splices, ...renameType(outline, type, name, appliedType(applied, type)?.name)];
 }
 
 /** Removes a type, its extensions, and the fields of other types that have it as their type. */

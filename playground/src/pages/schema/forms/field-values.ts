@@ -2,6 +2,8 @@
 
 import { type ConstDirectiveNode, Kind, parseConstValue } from 'graphql';
 import {
+  appliedField,
+  appliedType,
   argumentOf,
   type DeclaredField,
   type DeclaredType,
@@ -14,7 +16,7 @@ import {
   wordOf,
   wordsOf,
 } from '../outline';
-import { appliedName, dropRename, nameProblem, type Problems, renameField } from './names';
+import { dropRename, nameProblem, type Problems, renameField } from './names';
 import {
   type Arguments,
   appendDefinition,
@@ -252,8 +254,7 @@ export function addField(place: FieldPlace, values: FieldValues): Splice[] {
 }
 
 function appliedFieldName({ applied }: FieldPlace, type: DeclaredType, field: DeclaredField): string | undefined {
-  const before = applied?.types.get(appliedName(type, [...applied.types.keys()]) ?? '');
-  return appliedName(field, before?.fields.map(one => one.name) ?? []);
+  return appliedField(appliedType(applied, type), field)?.name;
 }
 
 /** Only what differs from the field's own values is written. */

@@ -1,15 +1,7 @@
 //! Names in forms: which are allowed, and what else changes when a type or a field gets another.
 
 import { type ConstValueNode, Kind, type NameNode, visit } from 'graphql';
-import {
-  argumentOf,
-  type DeclaredField,
-  type DeclaredType,
-  directiveOf,
-  inverseOf,
-  type Outline,
-  wordOf,
-} from '../outline';
+import { argumentOf, type DeclaredField, type DeclaredType, directiveOf, inverseOf, type Outline } from '../outline';
 import { quoted, replace, type Splice, setDirective } from './splice';
 
 /** What is wrong with the values of a form, by the name of their input. */
@@ -19,11 +11,6 @@ export function nameProblem(name: string, taken: readonly string[]): string | un
   if (name === '') return 'Enter a name.';
   if (!/^[A-Za-z]\w*$/.test(name)) return 'A name begins with a letter, and has only the letters A to Z, digits and _.';
   return taken.includes(name) ? `${name} exists already.` : undefined;
-}
-
-/** The name that something has in the applied schema, if it is there. */
-export function appliedName(of: DeclaredType | DeclaredField, applied: readonly string[]): string | undefined {
-  return [of.name, wordOf(of, 'rename', 'from')].find(name => name !== undefined && applied.includes(name));
 }
 
 /** `@rename` keeps the data of what is applied. It goes when the name is the applied one again. */

@@ -1,11 +1,13 @@
 //! What the map shows of a draft: a card for each collection and a line for each relation, with what their changes cost.
-//! What the draft removes is still shown, and marked.
+//! What the draft removes is still shown, and marked, unless something else takes its name.
 
 import type { Change, Safety } from '../../../api/admin';
 import { encryptedFields } from '../../data/rules';
 import { costsOf, worst } from '../cost';
 import { sourceOf } from '../forms/splice';
 import {
+  appliedField,
+  appliedType,
   collectionsIn,
   type DeclaredField,
   type DeclaredType,
@@ -14,7 +16,6 @@ import {
   inverseOf,
   type Outline,
   rulesOf,
-  wordOf,
 } from '../outline';
 
 export interface Marked {
@@ -64,11 +65,11 @@ export function diagramOf(draft: Outline, applied: Outline | undefined, changes:
   const typeCosts = costsOf(changes.map(one => ({ ...one, coordinate: one.coordinate.split('.')[0] as string })));
   const kept = new Set<DeclaredType | undefined>();
   const cards = collectionsIn(draft).map((type): Card => {
-    const before = applied?.types.get(type.name) ?? applied?.types.get(wordOf(type, 'rename', 'from') ?? '');
+    const before = appliedType(applied, type);
     kept.add(before);
-    const removed = new Set(before?.fields);
+    const removed = new Set(before?.fields.filter(one => !fieldIn(type, one.name)));
     const rows = type.fields.map((field): Row => {
-      const old = fieldIn(before, field.name) ?? fieldIn(before, wordOf(field, 'rename', 'from'));
+      const old = appliedField(before, field);
       if (old) removed.delete(old);
       if (!before) return rowOf(draft, field);
       // The server reports an index at its collection.
@@ -87,7 +88,7 @@ export function diagramOf(draft: Outline, applied: Outline | undefined, changes:
     return { ...cardOf(draft, type, rows), cost, appliedName: before?.name, state: before ? undefined : 'added' };
   });
   for (const type of applied ? collectionsIn(applied) : []) {
-    if (kept.has(type)) continue;
+    if (kept.has(type) || draft.types.get(type.name)?.isCollection) continue;
     const rows = type.fields.map(field => rowOf(applied as Outline, field));
     cards.push({
       ...cardOf(applied as Outline, type, rows),
