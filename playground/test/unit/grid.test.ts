@@ -9,7 +9,14 @@ import { microsOf, timeText } from '../../src/moment';
 import { declared } from '../../src/pages/data/browse';
 import { type Clause, clausesOf, whereOf } from '../../src/pages/data/clauses';
 import { readTable, type Table, writeTable } from '../../src/pages/data/clipboard';
-import { conditionOf, exampleOf, filterOf, operandOf, subjectsOf } from '../../src/pages/data/conditions';
+import {
+  type Condition,
+  conditionOf,
+  exampleOf,
+  filterOf,
+  operandOf,
+  subjectsOf,
+} from '../../src/pages/data/conditions';
 import { pasted, tellPasted } from '../../src/pages/data/paste';
 import { rangeAfter, rangeOf, variablesOf, withPage, withValues } from '../../src/pages/data/range';
 import { pageQuery, rangeOperation } from '../../src/pages/data/read';
@@ -168,4 +175,17 @@ test('lines under a header are new records, in which what is required must be gi
       ],
     ),
   ).rejects.toThrow('no field "colour"');
+});
+
+test('a changed condition ignores case if it did before, until it gets another operator', () => {
+  const changed = (where: string, label?: string) => {
+    const condition = conditionOf(clausesOf(where)?.[0] as Clause, subjectsOf(product)) as Condition;
+    const operator = condition.subject.operators.find(one => one.label === label) ?? condition.operator;
+    return filterOf({ ...condition, operator, text: 'b' });
+  };
+  const anyCase = '{ title: { startsWith: "a", ignoreCase: true } }';
+  expect(changed(anyCase)).toBe('{ title: { startsWith: "b", ignoreCase: true } }');
+  expect(changed('{ title: { contains: "a" } }')).toBe('{ title: { contains: "b" } }');
+  expect(changed(anyCase, '>')).toBe('{ title: { gt: "b" } }');
+  expect(changed('{ title: { eq: "a" } }', 'contains')).toBe('{ title: { contains: "b", ignoreCase: true } }');
 });

@@ -47,6 +47,8 @@ export interface Condition {
   subject: Subject;
   operator: Operator;
   text: string;
+  /** Of a condition that is being changed. It holds for as long as the operator stays. */
+  written?: { operator: Operator; ignoresCase: boolean };
 }
 
 const fieldsOf = (type: Parameters<typeof getNamedType>[0]): GraphQLInputFieldMap => {
@@ -98,30 +100,39 @@ function literalOf(value: unknown): string {
 
 /** The filter for a condition. Fails with a sentence. */
 export function filterOf(condition: Condition): string {
-  const { subject, operator, text } = condition;
+  const { subject, operator, text, written } = condition;
   const operand = operandOf(condition);
   const value = operator.flag ?? read(operand, text);
   const literal = operator.flag === undefined && operand.kind === 'enum' ? value : literalOf(value);
   // The others can use an index, which `ignoreCase` would prevent.
-  const anyCase =
-    ['contains', 'endsWith'].includes(operator.name) && subject.takes.ignoreCase ? ', ignoreCase: true' : '';
+  const byDefault = ['contains', 'endsWith'].includes(operator.name);
+  const ignoresCase = written?.operator === operator ? written.ignoresCase : byDefault;
+  const anyCase = ignoresCase && subject.takes.ignoreCase ? ', ignoreCase: true' : '';
   return subject.path
     .split('.')
     .reduceRight((inner, name) => `{ ${name}: ${inner} }`, `{ ${operator.name}: ${literal}${anyCase} }`);
 }
 
 /** A clause that is one operator on one path. */
-function leafOf({ name, value }: Clause): { path: string; operator: Operator; operand: ValueNode } | undefined {
+interface Leaf {
+  path: string;
+  operator: Operator;
+  operand: ValueNode;
+  ignoresCase: boolean;
+}
+
+function leafOf({ name, value }: Clause): Leaf | undefined {
   const path = [name];
   for (let node = value; node.kind === Kind.OBJECT;) {
     const [field, ...others] = node.fields.filter(one => one.name.value !== 'ignoreCase');
     if (!field || others.length > 0) return undefined;
+    const ignoresCase = node.fields.some(one => one !== field && print(one.value) === 'true');
     node = field.value;
     const flag = node.kind === Kind.BOOLEAN ? node.value : undefined;
     const operator = OPERATORS.find(
       one => one.name === field.name.value && (one.flag === undefined || one.flag === flag),
     );
-    if (operator && node.kind !== Kind.OBJECT) return { path: path.join('.'), operator, operand: node };
+    if (operator && node.kind !== Kind.OBJECT) return { path: path.join('.'), operator, operand: node, ignoresCase };
     path.push(field.name.value);
   }
   return undefined;
@@ -132,12 +143,13 @@ export function conditionOf(clause: Clause, subjects: readonly Subject[]): Condi
   const leaf = leafOf(clause);
   const subject = subjects.find(one => one.path === leaf?.path);
   if (!leaf || !subject?.operators.includes(leaf.operator) || !('value' in leaf.operand)) return undefined;
-  const { operator, operand } = leaf;
+  const { operator, operand, ignoresCase } = leaf;
   const isQuoted = operandOf({ subject, operator }).type === 'JSON';
   return {
     subject,
     operator,
     text: operator.flag !== undefined ? '' : isQuoted ? print(operand) : String(operand.value),
+    written: { operator, ignoresCase },
   };
 }
 
