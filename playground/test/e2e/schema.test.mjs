@@ -226,3 +226,48 @@ describe('schema', () => {
     await watched.context.close();
   });
 });
+
+test('a form removes an extension, or its braces, with the last thing in it', async context => {
+  const server = await new Server(`${NOTE}
+extend type Note @history(retain: "P30D")
+
+extend type Note @index(fields: ["text"]) {
+  pinned: Boolean
+}
+
+extend type Note {
+  tag: Tag
+}
+
+type Tag @collection {
+  id: ID!
+}
+`).start();
+  context.after(() => closePages().then(() => server.remove()));
+  const { page } = await open(await browser(), server, { hash: '#/schema' });
+  const button = name => page.getByRole('button', { name, exact: true });
+  const choose = name => page.getByRole('option', { name }).click({ position: { x: 30, y: 10 } });
+  const submit = async name => {
+    await button(name).click();
+    await page.getByRole('dialog').waitFor({ state: 'detached', timeout: 3_000 });
+  };
+  const remove = () =>
+    button('Remove…')
+      .click()
+      .then(() => submit('Remove from the draft'));
+
+  await choose(/^Note,/);
+  await button('Edit Note').click();
+  await page.getByLabel('Name', { exact: true }).fill('Memo');
+  await page.getByLabel('History, for time travel and undo').selectOption('');
+  await submit('Write to the draft');
+  await page.getByRole('button', { name: /^pinned / }).click();
+  await remove();
+  await choose(/^Tag,/);
+  await button('Edit Tag').click();
+  await remove();
+
+  await page.getByRole('tab', { name: 'Text' }).click();
+  const memo = NOTE.replace('Note @collection', 'Memo @collection @rename(from: "Note")');
+  assert.equal(await textOf(page, 'Schema'), `${memo}\nextend type Memo @index(fields: ["text"])\n`);
+});

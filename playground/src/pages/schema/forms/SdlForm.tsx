@@ -11,7 +11,7 @@ import { changes, faults, keyOf } from '../declared';
 import type { Outline } from '../outline';
 import { excerptsOf } from './excerpt';
 import type { Form } from './inputs';
-import { type Splice, spliced } from './splice';
+import { type Splice, spliced, withoutEmptyExtensions } from './splice';
 import './forms.css';
 
 const CHECK_AFTER_MS = 300;
@@ -62,7 +62,7 @@ export function SdlForm({ title, outline, form, removal, onWrite, onClose, child
   const [isRemoving, setIsRemoving] = useState(false);
   const [verdict, setVerdict] = useState<Verdict>();
   const element = useRef<HTMLFormElement>(null);
-  const splices = isRemoving && removal ? removal.splices() : props.splices;
+  const splices = withoutEmptyExtensions(outline, isRemoving && removal ? removal.splices() : props.splices);
   const sdl = spliced(outline.sdl, splices);
   const isValid = isRemoving || form.isValid;
   /** The text that the form shows, until it is written or closed. */

@@ -1,8 +1,8 @@
 //! Changes to the text of a schema that touch nothing else: comments, blank lines and indentation stay as they are.
 //! All splices of one change refer to the same text.
 
-import type { ConstDirectiveNode, Location, NameNode, StringValueNode } from 'graphql';
-import { type DeclaredField, type DeclaredType, directiveOf } from '../outline';
+import { type ConstDirectiveNode, Kind, type Location, type NameNode, type StringValueNode } from 'graphql';
+import { type DeclaredField, type DeclaredType, directiveOf, type Outline } from '../outline';
 
 export interface Splice {
   from: number;
@@ -88,6 +88,22 @@ export function removeDefinition(node: Located): Splice[] {
     const blank = /\n(\r?\n)$/.exec(body.slice(Math.max(0, splice.from - 3), splice.from))?.[1] ?? '';
     return { ...splice, from: splice.from - blank.length };
   });
+}
+
+/** GraphQL has no empty extension and no empty braces, so the splices that would leave those remove them too. */
+export function withoutEmptyExtensions({ definitions }: Outline, splices: readonly Splice[]): Splice[] {
+  const isRemoved = (node: Located) =>
+    splices.some(({ from, to, text }) => text === '' && from <= placeOf(node).start && placeOf(node).end <= to);
+  const emptied = definitions.flatMap(node => {
+    if (node.kind !== Kind.OBJECT_TYPE_EXTENSION) return [];
+    const { interfaces = [], directives = [], fields = [] } = node;
+    if (!fields.every(isRemoved)) return [];
+    const head = [...interfaces, ...directives];
+    if (head.every(isRemoved)) return removeDefinition(node);
+    return fields.length > 0 ? [{ from: placeOf(head.at(-1) as Located).end, to: placeOf(node).end, text: '' }] : [];
+  });
+  const isInside = ({ from, to }: Splice) => emptied.some(one => one.from < from && to <= one.to);
+  return [...splices.filter(one => !isInside(one)), ...emptied];
 }
 
 export function appendDefinition(sdl: string, definition: string): Splice[] {
