@@ -29,9 +29,16 @@ import {
   ruleProblems,
   ruleValues,
 } from '../../src/pages/schema/forms/rule-values';
-import { removeDirective, spliced } from '../../src/pages/schema/forms/splice';
+import { removeDirective, spliced, withoutEmptyExtensions } from '../../src/pages/schema/forms/splice';
 import { withoutHints } from '../../src/pages/schema/hints';
-import { type DeclaredType, fieldIn, type Outline, outlineOf, rulesOf } from '../../src/pages/schema/outline';
+import {
+  type DeclaredField,
+  type DeclaredType,
+  fieldIn,
+  type Outline,
+  outlineOf,
+  rulesOf,
+} from '../../src/pages/schema/outline';
 
 const BLOG = `# A blog.
 
@@ -330,4 +337,28 @@ test('what has taken the name of something removed keeps its own data through an
   expect(withCollection('type User @collection @rename(from: "Post") { id: ID! }', 'User', { name: 'Article' })).toBe(
     'type Article @collection @rename(from: "Post") { id: ID! }',
   );
+});
+
+test('comments outlast the extension, braces or parentheses that a form empties', () => {
+  const type = 'type A @collection { id: ID! }\n\n';
+  const without = (extension: string) => {
+    const place = placeOf(type + extension, 'A.b');
+    const splices = withoutEmptyExtensions(place.outline, removeField(place, place.field as DeclaredField));
+    return spliced(place.outline.sdl, splices).slice(type.length);
+  };
+  expect(without('extend type A {\n  # one\n  b: Int # two\n}\n')).toBe('# one\n# two\n\n');
+  expect(without('extend type A @history { # one\n b: Int } enum E { F }')).toBe(
+    'extend type A @history\n# one\n enum E { F }',
+  );
+  expect(withCollection('type A @collection(\n  # one\n  plural: "b"\n) { id: ID! }', 'A', { plural: '' })).toBe(
+    'type A @collection\n# one\n { id: ID! }',
+  );
+  const post = 'type Post @collection {\n  tags: Date @default(\n    # one\n    value: "2026-01-01"\n  )\n}';
+  expect(withField(post, 'Post.tags', { name: 'day', preset: 'now' })).toBe(
+    'type Post @collection {\n  day: Date @default(now: true)\n# one\n @rename(from: "tags")\n}',
+  );
+
+  const whole = placeOf(`${type}extend type A {\n  # one\n  b: Int\n}\n`, 'A');
+  const splices = withoutEmptyExtensions(whole.outline, removeType(whole.outline, whole.type));
+  expect(spliced(whole.outline.sdl, splices)).toBe('');
 });

@@ -90,17 +90,32 @@ export function removeDefinition(node: Located): Splice[] {
   });
 }
 
+/** Replaces a node from `from` to its end. The comments of that part stay, on lines of their own. */
+function replaceRest(node: Located, from: number, text = ''): Splice {
+  const { start, end, startToken, source } = placeOf(node);
+  const comments = [];
+  for (let token = startToken.next; token && token.start < end; token = token.next)
+    if (token.kind === 'Comment' && token.start >= from) comments.push(`#${token.value}`);
+  if (comments.length === 0) return { from, to: end, text };
+
+  const lines = [...(from > start ? [text] : []), ...comments, ''];
+  return { from, to: end, text: lines.join(lineEndOf(source.body)) };
+}
+
 /** GraphQL has no empty extension and no empty braces, so the splices that would leave those remove them too. */
 export function withoutEmptyExtensions({ definitions }: Outline, splices: readonly Splice[]): Splice[] {
   const isRemoved = (node: Located) =>
     splices.some(({ from, to, text }) => text === '' && from <= placeOf(node).start && placeOf(node).end <= to);
   const emptied = definitions.flatMap(node => {
-    if (node.kind !== Kind.OBJECT_TYPE_EXTENSION) return [];
+    if (node.kind !== Kind.OBJECT_TYPE_EXTENSION || isRemoved(node)) return [];
     const { interfaces = [], directives = [], fields = [] } = node;
     if (!fields.every(isRemoved)) return [];
     const head = [...interfaces, ...directives];
-    if (head.every(isRemoved)) return removeDefinition(node);
-    return fields.length > 0 ? [{ from: placeOf(head.at(-1) as Located).end, to: placeOf(node).end, text: '' }] : [];
+    if (head.every(isRemoved)) {
+      const comments = replaceRest(node, placeOf(node).start);
+      return comments.text ? [comments] : removeDefinition(node);
+    }
+    return fields.length > 0 ? [replaceRest(node, placeOf(head.at(-1) as Located).end)] : [];
   });
   const isInside = ({ from, to }: Splice) => emptied.some(one => one.from < from && to <= one.to);
   return [...splices.filter(one => !isInside(one)), ...emptied];
@@ -157,8 +172,7 @@ export function setArguments(directive: ConstDirectiveNode, given: Arguments): S
     Object.fromEntries(Object.entries(given).filter(([name]) => !present.some(one => one.name.value === name))),
   ).join(', ');
   const [first, last] = [present.find(isKept), present.findLast(isKept)];
-  if (!first || !last)
-    return [{ from: placeOf(directive.name).end, to: placeOf(directive).end, text: added && `(${added})` }];
+  if (!first || !last) return [replaceRest(directive, placeOf(directive.name).end, added && `(${added})`)];
   const splices = present.flatMap((one, at): Splice[] => {
     const value = given[one.name.value];
     if (isKept(one)) return value === undefined ? [] : replace(one.value, value);
