@@ -102,6 +102,12 @@ test('an index is written at its field', () => {
   expect(withIndex(declared, 'Customer', 'email')).toBeUndefined();
 });
 
+test('an index is written at a field of an extension, and not twice', () => {
+  const extended = 'type A @collection { id: ID! } extend type A @index(fields: ["m"]) { m: Int n: Int }';
+  expect(withIndex(extended, 'A', 'n')).toBe(extended.replace('n: Int', 'n: Int @index'));
+  expect(withDirective(extended, 'A', '@index(fields: ["m"])')).toBeUndefined();
+});
+
 test('the index that a plan asks for is written at its type', () => {
   const scan = { op: 'Scan', detail: '', collection: 'Customer' };
   const missing = missingIndex({ ...scan, missingIndexes: ['@index(fields: ["loyaltyPoints"])'] });

@@ -104,3 +104,9 @@ test('a rename is written where the new name stands', () => {
   expect(withRename(sdl, 'A.x', 'nope')).toBeUndefined();
   expect(withRename(sdl.replace('c: Int', 'c'), 'A.x', 'b')).toBeUndefined();
 });
+
+test('a rename is written in an extension, unless one has it already', () => {
+  const sdl = 'type A @collection { id: ID! } extend type A @rename(from: "B") { b: Int }';
+  expect(withRename(sdl, 'A.x', 'b')).toBe(sdl.replace('b: Int', 'b: Int @rename(from: "x")'));
+  expect(withRename(sdl, 'Old', 'A')).toBeUndefined();
+});

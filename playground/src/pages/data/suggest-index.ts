@@ -9,23 +9,25 @@ import { isTrigram } from '../schema/outline';
 const sorts = (directive: ConstDirectiveNode): boolean =>
   ['index', 'unique', 'relation'].includes(directive.name.value) && !isTrigram(directive);
 
+/** The definition of a type and its extensions. Fails on a syntax error. */
+const partsOf = (sdl: string, type: string) =>
+  parse(sdl)
+    .definitions.filter(one => one.kind === Kind.OBJECT_TYPE_DEFINITION || one.kind === Kind.OBJECT_TYPE_EXTENSION)
+    .filter(one => one.name.value === type);
+
+const fieldsOf = (sdl: string, type: string) => partsOf(sdl, type).flatMap(one => one.fields ?? []);
+
 /** The schema with `@index` at a field, or nothing where there is no such field or it has one. */
 export function withIndex(sdl: string, type: string, field: string): string | undefined {
-  for (const definition of parse(sdl).definitions) {
-    if (definition.kind !== Kind.OBJECT_TYPE_DEFINITION || definition.name.value !== type) continue;
-    const found = definition.fields?.find(one => one.name.value === field);
-    const end = found?.loc?.end;
-    if (end === undefined || found?.directives?.some(sorts)) return undefined;
-    return `${sdl.slice(0, end)} @index${sdl.slice(end)}`;
-  }
-  return undefined;
+  const found = fieldsOf(sdl, type).find(one => one.name.value === field);
+  const end = found?.loc?.end;
+  if (end === undefined || found?.directives?.some(sorts)) return undefined;
+  return `${sdl.slice(0, end)} @index${sdl.slice(end)}`;
 }
 
 /** The schema with `@search` at those of the fields that lack it, or nothing where none does. */
 export function withSearch(sdl: string, type: string, fields: readonly string[]): string | undefined {
-  const ends = parse(sdl)
-    .definitions.filter(one => one.kind === Kind.OBJECT_TYPE_DEFINITION || one.kind === Kind.OBJECT_TYPE_EXTENSION)
-    .flatMap(one => (one.name.value === type && one.fields) || [])
+  const ends = fieldsOf(sdl, type)
     .filter(field => fields.includes(field.name.value) && !field.directives?.some(one => one.name.value === 'search'))
     .flatMap(field => field.loc?.end ?? []);
   if (ends.length === 0) return undefined;
@@ -34,15 +36,12 @@ export function withSearch(sdl: string, type: string, fields: readonly string[])
 
 /** The schema with a directive at a type, or nothing where there is no such type or it has the directive. */
 export function withDirective(sdl: string, type: string, directive: string): string | undefined {
-  for (const definition of parse(sdl).definitions) {
-    if (definition.kind !== Kind.OBJECT_TYPE_DEFINITION || definition.name.value !== type) continue;
-    const end = (definition.directives?.at(-1) ?? definition.name).loc?.end;
-    const head = sdl.slice(definition.loc?.start, end);
-    return end === undefined || head.includes(directive)
-      ? undefined
-      : `${sdl.slice(0, end)} ${directive}${sdl.slice(end)}`;
-  }
-  return undefined;
+  const parts = partsOf(sdl, type);
+  const definition = parts.find(one => one.kind === Kind.OBJECT_TYPE_DEFINITION);
+  const end = (definition?.directives?.at(-1) ?? definition?.name)?.loc?.end;
+  const present = parts.flatMap(one => one.directives ?? []).map(({ loc }) => sdl.slice(loc?.start, loc?.end));
+  if (end === undefined || present.includes(directive)) return undefined;
+  return `${sdl.slice(0, end)} ${directive}${sdl.slice(end)}`;
 }
 
 export interface MissingIndex {

@@ -1,11 +1,6 @@
 //! What looks like something new in place of something that goes may be the same under another name.
 
-import { type ConstDirectiveNode, type DocumentNode, Kind, type Location, parse } from 'graphql';
-
-interface Declared {
-  loc?: Location;
-  directives?: readonly ConstDirectiveNode[];
-}
+import { directiveOf, fieldIn, outlineOf } from './outline';
 
 /**
  * The schema with `@rename` at what took the place of `coordinate`, so that its data stays. Nothing where it is not found or
@@ -13,24 +8,12 @@ interface Declared {
  */
 export function withRename(sdl: string, coordinate: string, successor: string): string | undefined {
   const [type = '', field] = coordinate.split('.');
-  const directive = `@rename(from: "${field ?? type}")`;
-  for (const definition of definitions(sdl)) {
-    if (definition.kind !== Kind.OBJECT_TYPE_DEFINITION) continue;
-    if (definition.name.value !== (field === undefined ? successor : type)) continue;
-    const found: Declared | undefined =
-      field === undefined ? definition : definition.fields?.find(one => one.name.value === successor);
-    // A type goes on behind its directives; a field ends with them.
-    const end = field === undefined ? (definition.directives?.at(-1) ?? definition.name).loc?.end : found?.loc?.end;
-    if (end === undefined || found?.directives?.some(one => one.name.value === 'rename')) return undefined;
-    return `${sdl.slice(0, end)} ${directive}${sdl.slice(end)}`;
-  }
-  return undefined;
-}
+  const owner = outlineOf(sdl)?.types.get(field === undefined ? successor : type);
+  const found = field === undefined ? owner : fieldIn(owner, successor);
+  if (!found || directiveOf(found, 'rename')) return undefined;
 
-function definitions(sdl: string): DocumentNode['definitions'] {
-  try {
-    return parse(sdl).definitions;
-  } catch {
-    return [];
-  }
+  // A type goes on behind its directives; a field ends with them.
+  const last = 'fields' in found ? (found.node.directives?.at(-1) ?? found.node.name) : found.node;
+  const end = last.loc?.end;
+  return `${sdl.slice(0, end)} @rename(from: "${field ?? type}")${sdl.slice(end)}`;
 }
