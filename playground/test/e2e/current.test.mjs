@@ -392,6 +392,32 @@ describe('current', () => {
     await page.getByRole('button', { name: 'Discard', exact: true }).click();
   });
 
+  test("a field's form keeps the line breaks of a default", async () => {
+    const withDefault = text =>
+      SCHEMA.trim().replace('name: String', `name: String @default(value: ${JSON.stringify(text)})`);
+    await go('#/schema?view=text');
+    await shows(page, 'Schema', 'Ticket');
+    await write(page, 'Schema', withDefault('Hi,\r\nBye'));
+    await page.getByRole('tab', { name: 'Map' }).click();
+    await page.getByRole('option', { name: /^Person,/ }).click({ position: { x: 30, y: 10 } });
+    await page.getByRole('button', { name: /^name / }).click();
+    await page.getByRole('dialog').getByLabel('Default').press('Control+End');
+    await page.keyboard.type('!');
+    await button('Write to the draft').click();
+    await page.getByRole('tab', { name: 'Text' }).click();
+    await shows(page, 'Schema', '!")');
+    assert.equal(await textOf(page, 'Schema'), withDefault('Hi,\r\nBye!'));
+    await button('Discard').click();
+  });
+
+  test('the query builder shows the line breaks of a value', async () => {
+    await go('#/query');
+    await write(page, 'Operation', '{ tickets(where: { state: { eq: "a\\nb" } }) { nodes { state } } }');
+    await page.getByRole('tab', { name: 'Docs' }).click();
+    await page.getByLabel('Operator for state').waitFor();
+    assert.equal(await page.getByRole('region', { name: 'Documentation' }).getByText('"a\\nb"').count(), 1);
+  });
+
   test('Compare follows a role that another client gives to a user', async t => {
     const club = await new Server(`
       type Member @collection @account(login: "email", role: "role") { id: ID! email: Email! @unique role: String }

@@ -215,7 +215,9 @@ interface OperandProps {
 function Operand({ label, type, value, placeholder, onValue }: OperandProps) {
   /** Text that is not a number stays here, and does not reach the operation. */
   const [invalid, setInvalid] = useState<string>();
-  if (value && !('value' in value)) return <code class="muted ellipsis">{print(value)}</code>;
+  // An <input> drops line breaks.
+  if (value && (!('value' in value) || /[\r\n]/.test(String(value.value))))
+    return <code class="muted ellipsis">{print(value)}</code>;
   const text = String(value?.value ?? '');
   const choices = isEnumType(type)
     ? type.getValues().map(one => one.name)

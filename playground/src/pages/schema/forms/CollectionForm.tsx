@@ -63,7 +63,7 @@ export function CollectionForm({ outline, type, onWrite, onClose }: FormProps & 
         <TextInput label="Name" hint="Singular, such as Invoice" autofocus {...bind('name')} />
         {type?.isCollection !== false && <TextInput label="Plural" hint="Empty: from the name" {...bind('plural')} />}
       </div>
-      <TextInput label="Description" prose lines={values.description.includes('\n') ? 2 : 0} {...bind('description')} />
+      <TextInput label="Description" prose {...bind('description')} />
       {oldName && values.name === type?.name && <Check label={`Renamed from ${oldName}`} {...bind('renamed')} />}
       {!type && <FirstFields form={form} />}
       {type?.isCollection !== false && (

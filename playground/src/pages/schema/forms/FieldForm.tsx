@@ -122,7 +122,7 @@ export function FieldForm({ outline, type, field, onWrite, onClose }: Props) {
           {...bind('preset')}
         />
       )}
-      <TextInput label="Description" prose lines={values.description.includes('\n') ? 2 : 0} {...bind('description')} />
+      <TextInput label="Description" prose {...bind('description')} />
     </SdlForm>
   );
 }

@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import { useId, useState } from 'preact/hooks';
+import { withLineEnds } from '../../../ui/TextArea';
 import type { Problems } from './names';
 
 /** What an input needs of its form. */
@@ -67,6 +68,8 @@ export function TextInput({
   ...more
 }: TextProps) {
   const id = useId();
+  // An <input> drops line breaks. The element is chosen once, because a change of it would lose the focus.
+  const [rowsMin] = useState(lines ?? (/[\r\n]/.test(value) ? 2 : 0));
   const shared = {
     id,
     value,
@@ -75,7 +78,7 @@ export function TextInput({
     autocomplete: 'off',
     'aria-invalid': problem ? true : undefined,
     'aria-describedby': problem || hint ? `${id}-note` : undefined,
-    onInput: (event: Event) => onValue((event.currentTarget as HTMLInputElement).value),
+    onInput: (event: Event) => onValue(withLineEnds(value, (event.currentTarget as HTMLInputElement).value)),
     ...more,
   };
   return (
@@ -83,8 +86,8 @@ export function TextInput({
       <label for={id} class={bare ? 'unseen' : undefined}>
         {label}
       </label>
-      {lines ? (
-        <textarea rows={Math.max(lines, value.split('\n').length)} {...shared} />
+      {rowsMin ? (
+        <textarea rows={Math.max(rowsMin, value.split('\n').length)} {...shared} />
       ) : (
         <input type="text" list={suggestions && `${id}-list`} {...shared} />
       )}
