@@ -373,6 +373,16 @@ describe('current', () => {
     await page.getByLabel('Headers, one on a line').fill('');
   });
 
+  test('Compare counts the rows of a rule only once it knows which rules admit them', async () => {
+    const held = await holdResponse(page, '/admin/access', /"ids":\["/);
+    await go('#/compare/Ticket?left=user:b@example.com&right=role:public');
+    await held.arrived;
+    const rules = page.getByRole('region', { name: 'Rules for b@example.com' });
+    assert.doesNotMatch((await rules.allInnerTexts()).join(), /\d rows?/);
+    held.release();
+    await rules.getByText('100 rows').waitFor();
+  });
+
   test('Compare shows no records for a blocked user', async () => {
     await server.admin('mutation { blockUser(user: "a@example.com") }');
     await go('#/compare/Ticket?left=user:a@example.com&right=user:b@example.com');

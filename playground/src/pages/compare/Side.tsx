@@ -68,10 +68,16 @@ export function Side({ view, other, whole, collection, grants, onExplain }: Prop
   const own = seen.api.collections.find(one => one.name === collection.name);
   const rows = (own && result?.rows) || [];
   const admissions = new Map(admitted.own?.records.map(one => [one.id, one]));
+  // Admissions arrive after their rows, so the latest can be about other rows.
+  const shown = rows.flatMap(row => admissions.get(row.id) ?? []);
+  const isCounted = (!own || result !== undefined) && shown.length === rows.length;
+  const ids = new Set(rows.map(row => row.id));
   const exclusive = new Set(
     admitted.other?.admin
       ? []
-      : admitted.other?.records.filter(one => one.exists && one.read.length === 0).map(one => one.id),
+      : admitted.other?.records
+          .filter(one => ids.has(one.id) && one.exists && one.read.length === 0)
+          .map(one => one.id),
   );
   const problem = (own && trouble) || (admitted.error && `The rules cannot be shown: ${admitted.error}`);
   return (
@@ -81,7 +87,9 @@ export function Side({ view, other, whole, collection, grants, onExplain }: Prop
           {problem}
         </p>
       )}
-      {admitted.own && <Rules admissions={admitted.own} view={view} roles={seen.roles} />}
+      {admitted.own && (
+        <Rules admissions={admitted.own} shown={isCounted ? shown : undefined} view={view} roles={seen.roles} />
+      )}
       {own && rows.length > 0 ? (
         <Grid
           label={`${collection.name} as ${view.name}`}
@@ -188,16 +196,24 @@ function mayText(admissions?: Admissions, admission?: Admission): string {
   );
 }
 
+interface RulesProps {
+  admissions: Admissions;
+  /** The admissions of the rows shown. Undefined until all are known. */
+  shown?: readonly Admission[];
+  view: ViewAs;
+  roles: readonly string[];
+}
+
 /** The rules that concern existing records, each with the number of the rows shown that it admits. */
-function Rules({ admissions, view, roles }: { admissions: Admissions; view: ViewAs; roles: readonly string[] }) {
+function Rules({ admissions, shown, view, roles }: RulesProps) {
   const rules = admissions.rules.filter(rule =>
     rule.operations.some(one => ['READ', 'UPDATE', 'DELETE'].includes(one)),
   );
   const outcomeOf = ({ number, applies, roles: needed }: Rule) => {
     if (!applies)
       return needed.some(role => role === 'public' || roles.includes(role)) ? 'missing a value' : 'missing the role';
-    const rows = admissions.records.filter(one => [one.read, one.update, one.delete].some(by => by.includes(number)));
-    return counted(rows.length, 'row');
+    const rows = shown?.filter(one => [one.read, one.update, one.delete].some(by => by.includes(number)));
+    return rows ? counted(rows.length, 'row') : 'counting';
   };
   return (
     <section class="compare-rules" aria-label={`Rules for ${view.name}`} tabIndex={0}>

@@ -1,1 +1,0 @@
-import{Mt as e,wt as t}from"./app.js";function n(){return e(`span`,{class:`lock`,role:`img`,"aria-label":`encrypted`,children:e(t,{path:`M5 9h10v7H5zM7 9V7a3 3 0 0 1 6 0v2`,size:14})})}export{n as t};
