@@ -175,6 +175,17 @@ test("an open form shows another device's text, and a save without a change keep
   assert.deepEqual(await tasksOf('untouched@example.com'), ['last', 'uno', '+beside one']);
 });
 
+test('an edit keeps the line breaks that another client has written', async t => {
+  const page = await signedIn(t, 'lines@example.com', ['buy', 'beside buy']);
+  await changeElsewhere(page, 'buy', 'text: "buy\\nmilk"');
+  await click(row(page, 'buy\\smilk'), 'Edit');
+  await page.keyboard.press('Control+End');
+  await page.keyboard.type('!');
+  await click(page, 'Save');
+  await until('the edit', async () => (await tasksOf('lines@example.com'))[0]?.endsWith('!'));
+  assert.deepEqual(await tasksOf('lines@example.com'), ['buy\nmilk!', '+beside buy']);
+});
+
 test("a save replaces another device's text only with consent, and a queued one never does", async t => {
   const page = await signedIn(t, 'conflict@example.com', ['three', 'beside three']);
   const field = page.getByLabel('Text of the task');

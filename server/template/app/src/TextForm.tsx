@@ -13,6 +13,8 @@ interface Props {
 
 export function TextForm({ label, action, initial = '', onSave, onCancel }: Props) {
   const [text, setText] = useState(initial);
+  // An <input> would drop the line breaks that another client has written.
+  const Field = /[\r\n]/.test(initial) ? 'textarea' : 'input';
 
   function submit(event: SubmitEvent) {
     event.preventDefault();
@@ -22,8 +24,7 @@ export function TextForm({ label, action, initial = '', onSave, onCancel }: Prop
 
   return (
     <form className="text" onSubmit={submit} onKeyDown={event => event.key === 'Escape' && onCancel?.()}>
-      <input
-        // biome-ignore lint/a11y/noAutofocus: the user has just asked to edit this text.
+      <Field
         autoFocus={initial !== ''}
         aria-label={label}
         placeholder="What needs doing?"
