@@ -227,7 +227,8 @@ describe('commits', () => {
       await dialog.getByText('may or may not have been made').waitFor();
       assert.equal((await server.data('{ note(by: { title: "Yew" }) { stock } }')).note.stock, 0);
 
-      const held = await holdResponse(page, '/graphql', /query /);
+      // The list of commits also reads rows, of the past.
+      const held = await holdResponse(page, '/graphql', /query Rows(?!.*@asOf)/);
       await button(dialog, 'Undo').click();
       await held.arrived;
       if (isClosed) await button(dialog, 'Close').click();
