@@ -115,7 +115,8 @@ fn check_read(history: &History, read: &Call, data: &Value) -> Result<(), Findin
             return Err(("not-atomic", format!("{task:?} was answered {data}, and a later read says otherwise")));
         }
     }
-    let (visits, deliveries) = (nodes("slotVisits")?, nodes("deliveries")?);
+    let visits = nodes("slotVisits")?;
+    let deliveries = nodes("deliveries")?;
     for (call, task, data) in answered(history) {
         let is_earlier = call.ended.is_some_and(|ended| ended.order < read.begun.order);
         if let Task::Visit(visit) = task

@@ -41,7 +41,8 @@ async fn attempt(
     attempts: &mut Attempts,
     deadline: Instant,
 ) -> Result<Json, TransactionError> {
-    let (stamp, code) = (delivery.stamp.cast_signed(), delivery.code.cast_signed());
+    let stamp = delivery.stamp.cast_signed();
+    let code = delivery.code.cast_signed();
     let mut older = Block::begin(database, Mode::ReadOnly, deadline).await?;
     let before = older.parcels().await?;
 

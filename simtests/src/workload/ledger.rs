@@ -178,7 +178,9 @@ pub(super) fn draw(stamp: u64, number: u64, rng: &mut Rng) -> Task {
         return Task::Visit(draw_visit(stamp, rng));
     }
     if number <= OPENING_STEPS + OPENING_VISITS + OPENING_DELIVERIES || rng.chance(1, 8) {
-        let (code, truncates, pause_ms) = (rng.below(CODES), rng.chance(1, 3), rng.spread(1, 128));
+        let code = rng.below(CODES);
+        let truncates = rng.chance(1, 3);
+        let pause_ms = rng.spread(1, 128);
         return Task::Deliver(Delivery { stamp, code, truncates, pause_ms });
     }
     let with = match rng.below(24) {

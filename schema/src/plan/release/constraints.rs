@@ -258,7 +258,8 @@ fn owners(whole: &Catalog) -> Vec<Owner<'_>> {
     }
     for each in &whole.embedded {
         let inputs = vec![each.input_type(), each.patch_type()];
-        let (keys, sources) = (Vec::new(), sources_of(&each.name, &each.fields));
+        let keys = Vec::new();
+        let sources = sources_of(&each.name, &each.fields);
         owners.push(Owner { name: &each.name, fields: &each.fields, checks: &each.checks, inputs, keys, sources });
     }
     owners
